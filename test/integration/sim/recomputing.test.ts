@@ -1,0 +1,129 @@
+/** Tests runs that keep only their marked outputs, when the intermediates are gone. All times are simulated. */
+
+import { expect, it } from 'vitest';
+import { isUploadJob } from '../../../node/data/datasets/job-state.js';
+import { createDraftEntry } from '../../../protocol/account/entries.js';
+import { isUnpurgedIntermediate } from '../../../protocol/account/intermediates.js';
+import { runWithDifferingNodes } from '../../sim/differing-nodes.js';
+import { getFirstHistoryId } from '../../sim/mutations/scenario.js';
+
+type Stage = Parameters<Parameters<typeof runWithDifferingNodes>[1]>[0];
+
+function playStudy(varies: boolean, play: (stage: Stage & Awaited<ReturnType<typeof createStudy>>) => Promise<void>) {
+  const setup = { tools: [{ id: 'trim', varies }, { id: 'align', varies }, { id: 'call' }] };
+  const setups = { Uppsala: setup, Freiburg: setup, Lyon: setup };
+  return runWithDifferingNodes(setups, async (stage) => play({ ...stage, ...(await createStudy(stage)) }));
+}
+
+async function createStudy({ scene, anna, api, view }: Stage) {
+  const history = getFirstHistoryId(anna);
+  const reads = new Map<string, string>();
+  const listJobs = async (tool: string) => [...(await view()).list('job')].filter((job) => job.tool === tool);
+  return {
+    listJobs,
+    /** Runs trim, align, a pause and call on each sample. Returns a function that ends the pause. */
+    async start(samples: string[], options: object, callOutput: object = {}) {
+      for (const name of samples) if (!reads.has(name)) reads.set(name, await scene.dataset(anna, `${name}\n`));
+      const element_identifiers = samples.map((name) => ({ name, src: 'hda', id: reads.get(name) }));
+      const list = { type: 'dataset_collection', collection_type: 'list', name: 'reads', element_identifiers };
+      const input = await api('POST', `/api/histories/${history}/contents`, list);
+      const steps = {
+        trim: { tool_id: 'trim', in: { input1: 'reads' } },
+        align: { tool_id: 'align', in: { input1: 'trim/out_file1' } },
+        pause: { type: 'pause', in: { input: 'align/out_file1' } },
+        call: { tool_id: 'call', in: { input1: 'pause' }, ...callOutput },
+      };
+      const inputs = { reads: { type: 'collection', collection_type: 'list' } };
+      const outputs = { calls: { outputSource: 'call/out_file1' } };
+      const workflow = await api('POST', '/api/workflows', {
+        workflow: { class: 'GalaxyWorkflow', inputs, outputs, steps },
+      });
+      const request = { history_id: history, inputs: { 0: { src: 'hdca', id: input.id } }, ...options };
+      const { id } = await api('POST', `/api/workflows/${workflow.id}/invocations`, request);
+      const untilJobs = async (tool: string) => {
+        const log = await view();
+        const list = () => [...log.list('job')].filter((job) => job.tool === tool && job.invocation === id);
+        await scene.until(`${tool} has run`, () => list().filter(({ outcome }) => outcome).length === samples.length);
+        return list();
+      };
+      await untilJobs('align');
+      return async () => {
+        const pause = (await api('GET', `/api/invocations/${id}`)).steps.find((step) => step.order_index === 3);
+        await api('PUT', `/api/invocations/${id}/steps/${pause?.id}`, { action: true });
+        const calls = await untilJobs('call');
+        const results = [];
+        for (const call of calls) results.push(await scene.result(anna, call.outputs.out_file1 ?? ''));
+        return results;
+      };
+    },
+  };
+}
+
+const KEEP = { keep_only_marked_outputs: true };
+
+it.each([
+  ['killed', 4],
+  ['drained', 4],
+  ['still up', 0],
+] as const)('a run ends well if its former home is %s, with %i repeats', (fate, count) =>
+  playStudy(true, async ({ scene, anna, uppsala, freiburg, start, move, view, listJobs }) => {
+    const resume = await start(['a', 'b'], KEEP);
+    if (fate === 'killed') await move();
+    else if (fate === 'drained') await scene.drain(uppsala);
+    else await scene.rehome(anna, freiburg);
+    expect((await resume()).map(({ state }) => state)).toEqual(['ok', 'ok']);
+    const log = await view();
+    expect([...log.list('job')].filter(({ repeats }) => repeats)).toHaveLength(count);
+    // Each job's record must lead to the very bytes that it has read, and so to one sample's reads.
+    const sources = [];
+    for (let job of await listJobs('call')) {
+      for (;;) {
+        const input = log.get('dataset', job.inputs.input1?.[0]?.id ?? '');
+        const producer = log.get('job', input?.job ?? '');
+        if (producer === undefined || isUploadJob(producer)) {
+          sources.push((await scene.result(anna, input?.id ?? '')).text);
+          break;
+        }
+        expect(job.outcome?.inputBlobs).toEqual({
+          [input?.id ?? '']: producer.outcome?.outputs.out_file1?.files[0]?.blob,
+        });
+        job = producer;
+      }
+    }
+    expect(sources.sort()).toEqual(['a\n', 'b\n']);
+    if (fate === 'killed') await scene.restart(uppsala);
+  }),
+);
+
+it('a run names the step and the sample that cannot be computed again', () =>
+  playStudy(true, async ({ scene, uppsala, freiburg, start, move }) => {
+    const resume = await start(['a'], KEEP);
+    await move();
+    freiburg.failingTools.add('trim');
+    const text = expect.stringContaining('by step 2 (trim) for the sample "a". The program does not start.');
+    expect(await resume()).toEqual([{ state: 'error', text }]);
+    await scene.restart(uppsala);
+  }));
+
+it.each([
+  ['purged', KEEP, {}],
+  ['deleted by the workflow', {}, { out: { out_file1: { delete_intermediate_datasets: true } } }],
+])('the job cache runs only a new sample if the intermediates were %s', (fate, options, callOutput) =>
+  playStudy(false, async ({ scene, anna, uppsala, start, view }) => {
+    await (await start(['a'], options, callOutput))();
+    await scene.world.pass(5000);
+    if (fate === 'purged') {
+      const left = [...(await view()).list('dataset')].filter(isUnpurgedIntermediate);
+      const drafts = left.map(({ id }) => createDraftEntry('dataset.purged', { id }));
+      await scene.world.until(uppsala.parts.log.append(anna.account ?? '', () => drafts));
+      const gone = [...(await view()).list('job')].filter(({ tool }) => tool === 'trim' || tool === 'align');
+      const blobs = gone.map(({ outcome }) => outcome?.outputs.out_file1?.files[0]?.blob ?? '');
+      for (const blob of blobs) await scene.world.until(uppsala.parts.blobs.remove(blob, async () => true));
+      expect(blobs.filter((blob) => uppsala.hasBlob(blob))).toEqual([]);
+    }
+    const results = await (await start(['a', 'b'], { ...options, use_cached_job: true }, callOutput))();
+    expect(results.map(({ state }) => state)).toEqual(['ok', 'ok']);
+    const ran = [...(await view()).list('job')].filter(({ attempts, inputs }) => attempts[1] && inputs.input1);
+    expect(ran.map(({ tool }) => tool).sort()).toEqual(['align', 'align', 'call', 'call', 'trim', 'trim']);
+  }),
+);
