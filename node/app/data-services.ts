@@ -208,6 +208,7 @@ interface HistoryServicesDeps {
   activity: UnloggedJobStateChangeTracker;
   unwanted: DeletedOutputsJobCanceller;
   bringBlob: FetchAccountBlob;
+  findHeldElsewhere: (blobs: readonly string[]) => Promise<ReadonlySet<string>>;
 }
 
 export function createLinkedFileReader({ live, key, fileSourceCatalog }: NodeCore): LinkedDatasetFileReader {
@@ -253,6 +254,7 @@ export function createHistoryServices(core: NodeCore, deps: HistoryServicesDeps)
     peeks,
     datatypes: createThreadedFileInspector({ datatypes, clock }),
     bringBlob,
+    findHeldElsewhere: deps.findHeldElsewhere,
     refresher: deps.refresher,
   });
   const collections = new DatasetCollectionService({ log, changes, ids, clock, activity, unwanted });

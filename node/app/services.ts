@@ -116,7 +116,10 @@ export async function createNodeFeatureServices({ core, ledger, siteUrl, isDelet
   addFileMoving(core, jobs);
   const { use, mailer } = createHistoryUse(core, { mail, siteUrl });
   const sharing = createShareableItemDeps(core, use);
-  const historyServices = createHistoryServices(core, { sharing, datatypes, activity, unwanted, bringBlob, refresher });
+  const historyServices = createHistoryServices(core, {
+    ...{ sharing, datatypes, activity, unwanted, bringBlob, refresher },
+    findHeldElsewhere: (some) => missingFiles.findHeld(some),
+  });
   const imports = createGalaxyImportCommands(core, { histories: historyServices.histories, toolbox, datatypes });
   const reclaim = createReclaimServices(core, {
     deletion: maintenance.deletion,

@@ -1,5 +1,5 @@
 /**
- * Completes the entries of an append for intermediates (intermediates.ts). One that is copied, shared, exported or used
+ * Completes the entries of an append for intermediates (intermediates.ts). One that is copied, shared or used
  * outside its run becomes ordinary data in the same commit. The account log applies this to every append, so that no
  * feature has to remember it. Pure.
  */
@@ -21,7 +21,7 @@ export const VALUE_DATATYPE = 'expression.json';
 const UNREPEATABLE_OBSTACLES: ReadonlySet<string> = new Set(['network', 'credentials', 'side-effects']);
 const POSSIBLE_IDS = /(?<![0-9a-f])[0-9a-f]{16}(?![0-9a-f])/g;
 
-const RUNS_BY_HISTORY: RecordGrouping<'invocation'> = {
+export const RUNS_BY_HISTORY: RecordGrouping<'invocation'> = {
   kind: 'invocation',
   keyOf: ({ keepsOnlyMarked, history }) => (keepsOnlyMarked ? history : undefined),
 };
@@ -105,9 +105,6 @@ class IntermediateUses {
       case 'history.shared':
         if (Object.values(payload.with ?? {}).some((user) => user !== null)) this.addHistory(id);
         break;
-      case 'export.requested':
-        this.readExport(payload as LogEntryPayload<'export.requested'>);
-        break;
       default:
         // Pages and visualisations name their items anywhere in their text.
         if (type.startsWith('page.') || type.startsWith('visualization.')) this.readText(JSON.stringify(payload));
@@ -134,13 +131,6 @@ class IntermediateUses {
     for (const dataset of this.newOutputs.get(id) ?? []) this.ids.add(dataset.id);
   }
 
-  private readExport({ of, item, includeFiles }: LogEntryPayload<'export.requested'>): void {
-    if (!includeFiles) return;
-    if (of === 'history') this.addHistory(item);
-    else if (of !== 'invocation') this.addItems([{ kind: of, id: item }]);
-    else this.addHistory(this.view.get('invocation', item)?.history ?? '', item);
-  }
-
   private readText(text: string): void {
     for (const id of new Set(text.match(POSSIBLE_IDS)))
       this.addItems([{ kind: this.view.get('collection', id) ? 'collection' : 'dataset', id }]);
@@ -163,11 +153,11 @@ class IntermediateUses {
     return false;
   }
 
-  private addHistory(history: string, run?: string): void {
+  private addHistory(history: string): void {
     if (listRecordGroup(this.view, RUNS_BY_HISTORY, history).length === 0) return;
     for (const id of this.view.itemIds(history, 'dataset')) {
       if (this.view.summaryOf?.('dataset', id)?.traits.purged) continue;
-      if (run === undefined || this.view.get('dataset', id)?.intermediateOf === run) this.addDataset(id);
+      this.addDataset(id);
     }
   }
 

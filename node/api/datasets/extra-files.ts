@@ -15,7 +15,7 @@ export function listIndexZipEntries(
 ): ZipEntryToWrite[] {
   const index = findMetadataField(datasets.get(view, id).content, 'bam_index');
   if (index === undefined) return [];
-  const open = async () => (await datasets.open(view, id, { file: index.path, signal })).stream();
+  const open = async () => (await datasets.open(view, id, { file: index.path, signal, isInArchive: true })).stream();
   return [{ path: getPathBesideDataset(path, index.path), size: index.size, open }];
 }
 
@@ -30,6 +30,6 @@ export function listExtraZipEntries(
   return files.map(({ path, size }) => ({
     path: prefix + path,
     size,
-    open: async () => (await datasets.open(view, id, { file: path, signal })).stream(),
+    open: async () => (await datasets.open(view, id, { file: path, signal, isInArchive: true })).stream(),
   }));
 }

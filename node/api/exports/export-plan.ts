@@ -102,7 +102,8 @@ export async function planExport(
   const archive = await planItemArchive(deps, own, item, wanted);
   const isEmpty = item.kind === 'dataset' ? item.state !== 'deferred' : item.population.is !== 'ok';
   if (includeFiles && isEmpty && !archive.members.some((member) => 'dataset' in member)) {
-    const reason = item.kind === 'dataset' && item.purged ? 'it was purged' : `its state is "${item.state}"`;
+    const cause = item.state === 'ok' ? 'no node provides its file' : `its state is "${item.state}"`;
+    const reason = item.kind === 'dataset' && item.purged ? 'it was purged' : cause;
     throw exportErrors('no-data', { what: `The ${of} "${item.record.name}"`, reason });
   }
   return planned(

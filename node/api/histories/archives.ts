@@ -172,18 +172,19 @@ function toContentsQuery({
  * response has no Content-Length.
  * @throws `exports/no-data`
  */
-export function sendZip(
+export async function sendZip(
   { datasets }: Pick<ApiDeps, 'datasets'>,
   reply: FastifyReply,
   view: AccountView,
   listed: readonly (DatasetWithArchivePath & { view?: AccountView })[],
   name: string,
   remarks: readonly string[] = [],
-): unknown {
+): Promise<unknown> {
   const omitted: OmittedZipFile[] = [];
-  const files = listed.filter(({ id, path, view: holder = view }) => {
-    const dataset = datasets.get(holder, id);
-    const isOmitted = !hasReadableContent(dataset);
+  const all = listed.map((file) => ({ ...file, dataset: datasets.get(file.view ?? view, file.id) }));
+  const gone = await datasets.findGoneIntermediates(all.map(({ dataset }) => dataset));
+  const files = all.filter(({ id, path, dataset }) => {
+    const isOmitted = !hasReadableContent(dataset) || gone.has(id);
     if (isOmitted) omitted.push({ path, dataset });
     else requireNotLost([dataset]);
     return !isOmitted;
@@ -200,7 +201,7 @@ export function sendZip(
       size: datasets.get(holder, id).size,
       open: async () => {
         reach(index);
-        return (await datasets.open(holder, id, { signal })).stream();
+        return (await datasets.open(holder, id, { signal, isInArchive: true })).stream();
       },
     },
     ...listIndexZipEntries({ datasets }, holder, id, path, signal).filter((one) => !used.has(one.path.toLowerCase())),

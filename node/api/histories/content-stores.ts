@@ -132,7 +132,7 @@ export async function planItemArchive(
   // An item requested by id is exported even if it is hidden or deleted.
   const options = { ...wanted, includeDeleted: true, includeHidden: true, places: deps.fileSourceCatalog.places };
   const members = await planArchiveMembers(
-    deps.datasets.peeks,
+    deps.datasets,
     view,
     history,
     [item],

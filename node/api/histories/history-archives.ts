@@ -314,7 +314,7 @@ export async function planHistoryArchive(
   const items = all.filter(({ id }) => !prepared?.later.has(id)).sort((a, b) => a.hid - b.hid);
   if (items.length < all.length)
     wanted.omissions?.addRemark(`Items that were added after the download was prepared: ${all.length - items.length}`);
-  const members = await planArchiveMembers(datasets.peeks, view, history, items, (id) => datasets.get(view, id), {
+  const members = await planArchiveMembers(datasets, view, history, items, (id) => datasets.get(view, id), {
     ...wanted,
     // An item that is closed to the reader was never prepared, but the note must still account for it.
     isWanted: (item) => prepared?.items.has(item.id) || isRequested(item, wanted),

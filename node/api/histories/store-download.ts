@@ -173,7 +173,7 @@ export async function* streamExportArchive(
         if (yielder.isDue(STEPS_PER_MEMBER)) await yielder.pause();
         if ('text' in member) return streamPages(iterateMemberText(member), yielder);
         const file = member.file === undefined ? {} : { file: member.file };
-        return (await datasets.open(view, member.dataset, { ...file, signal })).stream();
+        return (await datasets.open(view, member.dataset, { ...file, signal, isInArchive: true })).stream();
       },
     }),
   );

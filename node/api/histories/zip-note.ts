@@ -1,5 +1,6 @@
 /** Builds the note that names what a zip archive lacks, so that the archive does not look complete. */
 import { Readable } from 'node:stream';
+import { hasReadableContent } from '../../data/datasets/archive-paths.js';
 import type { ComputedDatasetState, ComputedHistoryItemState } from '../../data/datasets/item-info.js';
 import { labelHistoryItem, NOTE_PATH, UNFINISHED_STATES } from '../../data/exports/omissions.js';
 import type { ZipEntryToWrite } from '../../formats/archives/zip-writer.js';
@@ -41,7 +42,10 @@ export function countWithheld(count: number): string[] {
   return count > 0 ? [`Items that you may not read: ${count}`] : [];
 }
 
-function explainOmission({ purged, isClosed, state, staysAt }: ComputedDatasetState): string {
+function explainOmission(dataset: ComputedDatasetState): string {
+  const { purged, isClosed, state, staysAt } = dataset;
+  if (hasReadableContent(dataset))
+    return 'These are intermediates whose files no node provides, so this archive lacks them.';
   if (purged) return 'These datasets were purged, so this archive lacks them.';
   if (isClosed) return 'These are copies of restricted data that you may no longer read, so this archive lacks them.';
   if (state === 'deferred')

@@ -176,7 +176,7 @@ export async function planInvocationArchive(
   const yielder = new EventLoopYielder('planning an archive');
   const facts = (id: string) => datasets.get(view, id);
   const dataMembers = await planArchiveMembers(
-    datasets.peeks,
+    datasets,
     view,
     history,
     items,

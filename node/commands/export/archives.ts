@@ -6,7 +6,7 @@ import { getErrorMessage, isDomainError } from '../../../protocol/runtime/errors
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import { iterateCollectionDatasets } from '../../data/collections/traversal.js';
 import type { ComputedDatasetState, ComputedHistoryItemState } from '../../data/datasets/item-info.js';
-import { buildOmissionNote, UNFINISHED_STATES } from '../../data/exports/omissions.js';
+import { buildOmissionNote, GONE_INTERMEDIATE_REASON, UNFINISHED_STATES } from '../../data/exports/omissions.js';
 import { type ExportArchiveFile, iterateMemberText, planArchiveMembers } from '../../data/model-store/export.js';
 import { getCopyControl } from '../../data/sharing/copy-control.js';
 import { getRequiredRoles, isExplicitAccessGrant } from '../../data/sharing/restrictions.js';
@@ -102,7 +102,7 @@ export class HistoryExport {
       else items.push(item);
     });
     const texts = withholdLinks({ name: history.name, annotation: history.annotation });
-    const { peeks } = this.context.deps.datasets;
+    const { datasets } = this.context.deps;
     const emptied: ManifestLine[] = [];
     const redactJob = (job: JobRecord) => {
       const clean = withoutJobSecrets(job, this.context.deps.toolbox);
@@ -112,23 +112,32 @@ export class HistoryExport {
       return clean;
     };
     const remarks = this.context.isUnconfirmed ? [`Whatever the history got later. ${UNCONFIRMED_WARNING}`] : [];
-    const members = await planArchiveMembers(peeks, view, { ...history, ...texts }, items, (id) => this.prepare(id), {
-      ...{ includeFiles: true, includeHidden: true, includeDeleted, places: undefined },
-      listsClosedCopies: true,
-      redact: { job: redactJob, collection: toSharedCollection },
-      omissions: {
-        add: (item) => note(item, this.withheld.get(item.id) ?? explainGap(item)),
-        addUnwanted: (item) => note(item, { type: 'omitted', reason: 'It was deleted.' }),
-        addUnlisted: (item) => note(item, explainGap(item)),
-        addWithheld: () => {},
-        addRemark: () => {},
-        listNotes: () =>
-          buildOmissionNote([
-            ...remarks,
-            ...gaps.map(({ hid, name }) => `${hid}: ${String(name).replace(/\s/g, ' ')}`),
-          ]),
+    const members = await planArchiveMembers(
+      datasets,
+      view,
+      { ...history, ...texts },
+      items,
+      (id) => this.prepare(id),
+      {
+        ...{ includeFiles: true, includeHidden: true, includeDeleted, places: undefined },
+        listsClosedCopies: true,
+        redact: { job: redactJob, collection: toSharedCollection },
+        omissions: {
+          add: (item) => note(item, this.withheld.get(item.id) ?? explainGap(item)),
+          addUnwanted: (item) => note(item, { type: 'omitted', reason: 'It was deleted.' }),
+          addUnlisted: (item) => note(item, explainGap(item)),
+          addGoneIntermediate: (item) =>
+            note(item, { type: 'omitted', reason: `It has no file: ${GONE_INTERMEDIATE_REASON}.` }),
+          addWithheld: () => {},
+          addRemark: () => {},
+          listNotes: () =>
+            buildOmissionNote([
+              ...remarks,
+              ...gaps.map(({ hid, name }) => `${hid}: ${String(name).replace(/\s/g, ' ')}`),
+            ]),
+        },
       },
-    });
+    );
     return { members, gaps, emptied };
   }
 

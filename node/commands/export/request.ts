@@ -41,7 +41,7 @@ export interface UserExportDeps {
   clock: Pick<Clock, 'now'>;
   accounts: Pick<Accounts, 'homed' | 'roles' | 'quotas' | 'isAdmin' | 'refreshRights'>;
   audit: Pick<AuditLog, 'record'>;
-  datasets: Pick<Datasets, 'allItems' | 'get' | 'open' | 'peeks'>;
+  datasets: Pick<Datasets, 'allItems' | 'findGoneIntermediates' | 'get' | 'open' | 'peeks'>;
   workflows: Pick<Workflows, 'definition'>;
   toolbox: ExportToolLookup;
   pages: Pick<GalaxyPageService, 'list'>;

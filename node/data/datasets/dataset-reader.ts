@@ -1,7 +1,7 @@
 /** Reads a dataset's content. It comes from the blob store, and is fetched from another holder if this node lacks it. */
 
 import { type DatasetContentFile, getPrimaryFile } from '../../../protocol/account/entries.js';
-import { isIntermediate } from '../../../protocol/account/intermediates.js';
+import { isIntermediate, isUnpurgedIntermediate } from '../../../protocol/account/intermediates.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
@@ -18,6 +18,16 @@ import { readDatasetText } from './text.js';
 export interface DatasetReaderDeps extends DatasetContentReaderDeps {
   log: Pick<AccountLog, 'view'>;
   datatypes: Pick<Datatypes, 'get'>;
+  /** Returns those of the blobs that another holder has now. Without it, only this node's files count. */
+  findHeldElsewhere?: (blobs: readonly string[]) => Promise<ReadonlySet<string>>;
+}
+
+export interface DatasetOpenOptions {
+  /** Path of the extra file to read instead of the primary file. */
+  file?: string;
+  signal?: AbortSignal;
+  /** Set by an archive that is being sent. A run may purge its intermediates meanwhile, but their files stay for an hour. */
+  isInArchive?: boolean;
 }
 
 interface DatasetLookup {
@@ -64,14 +74,11 @@ export class DatasetReader {
    * @throws `datasets/purged`, `datasets/not-ready`, `datasets/no-content`, `datasets/no-such-file`,
    * `datasets/elsewhere`
    */
-  async open(
-    view: AccountView,
-    id: string,
-    options: { file?: string; signal?: AbortSignal } = {},
-  ): Promise<OpenedDatasetContent> {
+  async open(view: AccountView, id: string, options: DatasetOpenOptions = {}): Promise<OpenedDatasetContent> {
     const facts = await this.getOpen(view, id);
     const name = facts.record.name;
-    if (facts.purged) throw toIntermediateError(facts, datasetErrors('purged', { name }));
+    if (facts.purged && !(options.isInArchive && isIntermediate(facts.record)))
+      throw toIntermediateError(facts, datasetErrors('purged', { name }));
     if (facts.content === undefined) throw withoutContent(facts);
     const other = options.file === undefined ? undefined : storedFile(facts.content.files, options.file);
     const main = other ? { id: other.blob, size: other.size } : getPrimaryFile(facts.content);
@@ -91,6 +98,22 @@ export class DatasetReader {
       mimetype: (other ? undefined : this.deps.datatypes.get(facts.extension)?.mimetype) ?? 'application/octet-stream',
       stream,
     };
+  }
+
+  /**
+   * Returns the ids of the intermediates that lack a file. They have no copies, so the search for lost files ignores them,
+   * and an archive must ask before its first byte.
+   */
+  async findGoneIntermediates(datasets: readonly ComputedDatasetState[]): Promise<Set<string>> {
+    const { blobs, findHeldElsewhere } = this.deps;
+    const absent = datasets.flatMap(({ id, record, content }) =>
+      (isUnpurgedIntermediate(record) ? (content?.files ?? []) : []).flatMap(({ blob }) =>
+        blobs.has(blob) ? [] : { id, blob },
+      ),
+    );
+    const held =
+      absent.length > 0 ? await findHeldElsewhere?.([...new Set(absent.map(({ blob }) => blob))]) : undefined;
+    return new Set(absent.flatMap(({ id, blob }) => (held?.has(blob) || blobs.has(blob) ? [] : id)));
   }
 
   /**

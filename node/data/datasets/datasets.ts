@@ -36,6 +36,7 @@ import { type HistoryContentsPage, type HistoryContentsQuery, listSearchedHistor
 import { buildDatasetCopyDraft } from './copies.js';
 import {
   type DatasetFileToArchive,
+  type DatasetOpenOptions,
   DatasetReader,
   type DatasetReaderDeps,
   type OpenedDatasetContent,
@@ -362,12 +363,12 @@ export class Datasets {
   }
 
   /** Opens a dataset's content or one of its extra files; see `DatasetReader.open`. */
-  open(
-    view: AccountView,
-    id: string,
-    options?: { file?: string; signal?: AbortSignal },
-  ): Promise<OpenedDatasetContent> {
+  open(view: AccountView, id: string, options?: DatasetOpenOptions): Promise<OpenedDatasetContent> {
     return this.reader.open(view, id, options);
+  }
+
+  findGoneIntermediates(datasets: readonly ComputedDatasetState[]): Promise<Set<string>> {
+    return this.reader.findGoneIntermediates(datasets);
   }
 
   /** Prefetches archive members that will be read in order. */

@@ -6,6 +6,7 @@ import type { PreparedContents } from '../model-store/prepared-contents.js';
 import { exportErrors } from './errors.js';
 
 export const NOTE_PATH = 'NOT_INCLUDED.txt';
+export const GONE_INTERMEDIATE_REASON = 'it is an intermediate, and no node provides its file';
 export const UNFINISHED_STATES = new Set(['new', 'upload', 'queued', 'running', 'setting_metadata']);
 
 export class ArchiveOmissions {
@@ -66,6 +67,12 @@ export class ArchiveOmissions {
     if (item.kind === 'dataset' && !item.deleted && item.state === 'error' && item.size > 0) this.isLossy = true;
     this.addLine(item, reason);
     if (!item.deleted) this.notable += 1;
+  }
+
+  /** The user chose not to keep it, so the archive is not lossy without it. */
+  addGoneIntermediate(item: ComputedHistoryItemState): void {
+    this.addLine(item, GONE_INTERMEDIATE_REASON);
+    this.notable += 1;
   }
 
   /** Notes an item that the user chose to leave out. */

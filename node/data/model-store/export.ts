@@ -13,9 +13,9 @@ import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.j
 import { sanitizeArchivePath } from '../../formats/archives/member-path.js';
 import { sanitizePathSegment } from '../datasets/archive-paths.js';
 import { getKnownChecksums } from '../datasets/checksums.js';
+import type { Datasets } from '../datasets/datasets.js';
 import type { ComputedDatasetState, ComputedHistoryItemState } from '../datasets/item-info.js';
 import { isLargeMetadataFile } from '../datasets/large-metadata.js';
-import type { DatasetPeeks } from '../datasets/peeks.js';
 import { labelHistoryItem } from '../exports/omissions.js';
 import type { SourcePlaces } from '../file-sources/source-places.js';
 import type { ReadPermissionCheck } from '../provenance/lineage.js';
@@ -50,6 +50,7 @@ interface ArchiveMemberOptions extends FilteredHistoryExportOptions {
 
 export interface ArchiveOmissionListener extends UnlistedItemListener {
   addUnwanted(item: ComputedHistoryItemState, isRepeatable: boolean): void;
+  addGoneIntermediate(item: ComputedDatasetState): void;
   addRemark(text: string): void;
   listNotes(): ExportArchiveFile[];
 }
@@ -76,7 +77,7 @@ const WITHHELD_SOURCE_NOTE =
 
 /** Builds the member list of a history archive, with the datasets' peeks, which Galaxy does not compute on import. */
 export async function planArchiveMembers(
-  peeks: Pick<DatasetPeeks, 'fill'>,
+  datasets: Pick<Datasets, 'peeks' | 'findGoneIntermediates'>,
   view: AccountView,
   history: HistoryRecord,
   items: readonly ComputedHistoryItemState[],
@@ -88,14 +89,17 @@ export async function planArchiveMembers(
   const selected = await yielder.run(selectItems(view, items, facts, options));
   // A repeated export must not depend on whether the node of a linked file responds.
   const wanted = [...selected.listed.values()].filter(({ id, staysAt }) => selected.wanted.has(id) && !staysAt);
-  await yielder.each(await peeks.fill(view.account, wanted, 'archive'), (one) => selected.listed.set(one.id, one));
-  return yielder.run(serializeItems(view, history, selected, options, run));
+  const gone = await datasets.findGoneIntermediates(wanted);
+  const readable = wanted.filter(({ id }) => !gone.has(id));
+  const filled = await datasets.peeks.fill(view.account, readable, 'archive');
+  await yielder.each(filled, (one) => selected.listed.set(one.id, one));
+  return yielder.run(serializeItems(view, history, { ...selected, gone }, options, run));
 }
 
 function* serializeItems(
   view: AccountView,
   history: HistoryRecord,
-  { collections, listed, wanted }: ArchiveItems,
+  { collections, listed, wanted, gone }: ArchiveItems & { gone: ReadonlySet<string> },
   options: ArchiveMemberOptions,
   run: InvocationExportData | undefined,
 ): Generator<void, ExportArchiveFile[]> {
@@ -116,6 +120,7 @@ function* serializeItems(
     includeFiles &&
     wanted.has(id) &&
     !purged &&
+    !gone.has(id) &&
     staysAt === undefined &&
     getPrimaryFile(content) !== undefined &&
     !(state === 'error' && (isLost || content?.files.every(({ size }) => size === 0)));
@@ -136,6 +141,7 @@ function* serializeItems(
     if (members.length > 0 && one.content?.files.some(isLargeMetadataFile))
       omissions?.addRemark(`${labelHistoryItem(one)}: only its very large metadata, which can be detected again`);
     if (!wanted.has(one.id)) omissions?.addUnwanted(one, isRepeatable(one));
+    else if (includeFiles && gone.has(one.id)) omissions?.addGoneIntermediate(one);
     else if (includeFiles && (members.length === 0 || one.isLost)) omissions?.add(one);
     return {
       ...serializeDataset(

@@ -70,7 +70,16 @@ export function* findPreparedContents(
     if (item.kind !== 'collection' || !items.has(item.id)) continue;
     for (const { id } of iterateCollectionDatasets(contents.view, item.record)) yield void items.add(id);
   }
-  return { items, withFiles, later: new Set(contents.items.flatMap(({ id }) => (items.has(id) ? [] : id))) };
+  const later = contents.items.flatMap((item) => (items.has(item.id) || isTransient(item) ? [] : item.id));
+  return { items, withFiles, later: new Set(later) };
+}
+
+/**
+ * A run purges its intermediates just when its archive is most often requested, so a download does not promise them.
+ * Those that have become ordinary data count too, or that change would end the download.
+ */
+function isTransient(item: ComputedHistoryItemState): boolean {
+  return item.kind === 'dataset' && item.record.intermediateOf !== undefined && !item.record.wasOrdinary;
 }
 
 /** Orders the events by the log's stamps, which are the same at every node. */
@@ -78,6 +87,7 @@ function* listEvents({ view, items }: RequestedContents): Generator<void, Conten
   const log = getOwnerView(view);
   const events: ContentsEvent[] = [];
   for (const item of items) {
+    if (isTransient(item)) continue;
     const { id, kind } = item;
     const created = log.stampOf?.(kind, id) ?? '';
     events.push({ id, stamp: created });

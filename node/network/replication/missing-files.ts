@@ -167,6 +167,16 @@ export class MissingFileTracker implements LifecycleService {
     }
   }
 
+  /** Returns those of the blobs that a responding holder has. Each query has its own deadline. */
+  async findHeld(blobs: readonly BlobId[]): Promise<Set<BlobId>> {
+    const held = new Set<BlobId>();
+    for (let first = 0; first < blobs.length; first += FILE_SEARCH_BATCH_SIZE) {
+      const found = await this.search(blobs.slice(first, first + FILE_SEARCH_BATCH_SIZE), this.background.signal);
+      for (const [blob, { is }] of found) if (is === 'held') held.add(blob);
+    }
+    return held;
+  }
+
   /** Searches for up to `FILE_SEARCH_BATCH_SIZE` blobs now, and records the results. */
   async search(some: readonly BlobId[], signal: AbortSignal): Promise<Map<BlobId, FileWhereabouts>> {
     const { blobs, ledger, holders, isNeeded, listUses, clock, logger } = this.deps;

@@ -3,8 +3,9 @@ import { createDraftEntry } from '../../../protocol/account/entries.js';
 import type { DraftLogEntry } from '../../../protocol/account/entry.js';
 import { buildKeptDrafts } from '../../../protocol/account/intermediate-uses.js';
 import { isIntermediate, isUnpurgedIntermediate } from '../../../protocol/account/intermediates.js';
+import type { ExportRecord } from '../../../protocol/account/kinds/export.js';
 import { isInvocationInProgress } from '../../../protocol/account/kinds/invocation.js';
-import { countRecordGroup, type RecordGrouping } from '../../../protocol/account/record-groups.js';
+import { countRecordGroup, listRecordGroup, type RecordGrouping } from '../../../protocol/account/record-groups.js';
 import { type AccountView, getDatasetContent } from '../../../protocol/account/records.js';
 import { groupOpenJobsBy } from '../../data/datasets/job-state.js';
 import { findUnfinishedReplannedSteps } from '../invocations/forks.js';
@@ -15,16 +16,25 @@ import {
 } from '../invocations/progress.js';
 
 const OPEN_JOBS_BY_RUN = groupOpenJobsBy(({ intermediates }) => intermediates?.run);
+/** An export on completion is listed under its run. An account has at most 100 others, which share this key. */
+const ON_REQUEST = 'on request';
 const OPEN_EXPORTS: RecordGrouping<'export'> = {
   kind: 'export',
-  keyOf: ({ item, outcome }) => (outcome === undefined ? item : undefined),
+  keyOf: ({ item, outcome, isOnCompletion }) => (outcome ? undefined : isOnCompletion ? item : ON_REQUEST),
 };
 
 /** Whether a run has all its jobs, and nothing of it can read an intermediate any more. Reads no finished job. */
 export function isRunAtRest(view: AccountView, run: string): boolean {
   const record = view.get('invocation', run);
   if (record?.ended?.state !== 'scheduled' || isInvocationInProgress(record)) return false;
-  return countRecordGroup(view, OPEN_JOBS_BY_RUN, run) + countRecordGroup(view, OPEN_EXPORTS, run) === 0;
+  if (countRecordGroup(view, OPEN_JOBS_BY_RUN, run) + countRecordGroup(view, OPEN_EXPORTS, run) > 0) return false;
+  return listRecordGroup(view, OPEN_EXPORTS, ON_REQUEST).every(
+    (one) => findExportedHistory(view, one) !== record.history,
+  );
+}
+
+export function findExportedHistory(view: AccountView, { of, item }: ExportRecord): string | undefined {
+  return of === 'history' ? item : view.get(of, item)?.history;
 }
 
 /** Returns the files of a run's kept outputs, or undefined if it has not succeeded. Yields after each job. */

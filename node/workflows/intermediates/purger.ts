@@ -4,8 +4,10 @@
  * of work, so any home node can continue, and a revised run is purged again.
  */
 import type { AccountLogEntry } from '../../../protocol/account/entry.js';
+import { RUNS_BY_HISTORY } from '../../../protocol/account/intermediate-uses.js';
 import { getIntermediatesIndexKey, INTERMEDIATE_RUNS_INDEX_KEY } from '../../../protocol/account/intermediates.js';
 import { countInvocationChanges } from '../../../protocol/account/kinds/invocation.js';
+import { listRecordGroup } from '../../../protocol/account/record-groups.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import type { AccountLog, AccountLogWriteLeaseSource } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
@@ -18,7 +20,7 @@ import type { NextPass } from '../../../protocol/runtime/waiting/supervised-loop
 import { WakeupSignal } from '../../../protocol/runtime/waiting/wakeup.js';
 import { resolveInvocation } from '../invocations/progress.js';
 import { loadWorkflowDefinition } from '../versions.js';
-import { buildPurgeDrafts, isRunAtRest, listKeptFiles } from './purge-plan.js';
+import { buildPurgeDrafts, findExportedHistory, isRunAtRest, listKeptFiles } from './purge-plan.js';
 
 const PURGES_PER_APPEND = 200;
 const FILES_PER_CHECK = 1000;
@@ -93,7 +95,7 @@ export class IntermediatePurger implements LifecycleService {
     if (relevant.length === 0) return;
     this.background.run('find the runs that may have ended', async () => {
       const view = await this.deps.log.view(account, { inPassing: true });
-      for (const run of new Set(relevant.map((entry) => findRun(view, entry))))
+      for (const run of new Set(relevant.flatMap((entry) => findRuns(view, entry))))
         if (run !== undefined && runs?.has(run) && isRunAtRest(view, run)) this.look(account, run);
     });
   }
@@ -191,10 +193,16 @@ function mayEndRun({ type, payload }: AccountLogEntry): boolean {
   return ['job.outcome', 'export.ended', 'invocation.ended', 'invocation.tidied'].includes(type);
 }
 
+function findRuns(view: AccountView, entry: AccountLogEntry): (string | undefined)[] {
+  const ended = entry.type === 'export.ended' ? view.get('export', String(entry.payload.id)) : undefined;
+  if (ended === undefined) return [findRun(view, entry)];
+  if (ended.isOnCompletion) return [ended.item];
+  return listRecordGroup(view, RUNS_BY_HISTORY, findExportedHistory(view, ended) ?? '').map(({ id }) => id);
+}
+
 function findRun(view: AccountView, { type, payload }: AccountLogEntry): string | undefined {
   const id = String(payload.id);
   if (type === 'dataset.created') return String(payload.intermediateOf);
-  if (type === 'export.ended') return view.get('export', id)?.item;
   if (type !== 'job.outcome') return id;
   const job = view.get('job', id);
   // A conversion belongs to a run only through its output.

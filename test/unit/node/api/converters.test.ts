@@ -145,7 +145,7 @@ it.each([
   const omissions = new ArchiveOmissions({ ignoresErrors: false });
   const options = { includeFiles: true, includeDeleted: false, includeHidden: false, omissions, places: undefined };
   await planArchiveMembers(
-    datasets.peeks,
+    datasets,
     view,
     view.get('history', history) as HistoryRecord,
     [id, converted].map(facts),

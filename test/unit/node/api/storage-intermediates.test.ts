@@ -1,5 +1,7 @@
-/** Tests which outputs of a run its owner is offered to free. */
+/** Tests which outputs of a run its owner is offered to free, and how its exports treat those that are gone. */
 import { afterAll, beforeAll, beforeEach, expect, it, onTestFinished, vi } from 'vitest';
+import { isRunAtRest } from '../../../../node/workflows/intermediates/purge-plan.js';
+import { createDraftEntry } from '../../../../protocol/account/entries.js';
 import { buildIntermediatePurge } from '../../../../protocol/account/intermediates.js';
 import { ReleaseGate } from '../../../../protocol/releases/gate.js';
 import { removeCollectionTools } from '../../../fixtures/node/api/collection-tools.js';
@@ -114,4 +116,57 @@ it.each<[string, number, (id: string, collection: string) => Promise<unknown>]>(
   await use(intermediates[0] ?? '', collection);
   await ada.finishJobs(7);
   expect(await ada.get(path)).toEqual({ total_items: left, total_size: 100 * left, obstacle: null });
+});
+
+async function finishStudy() {
+  const gate = vi.spyOn(ReleaseGate.prototype, 'require').mockResolvedValue();
+  onTestFinished(() => gate.mockRestore());
+  const study = await runStudy({ request: { keep_only_marked_outputs: true } });
+  await ada.finishJobs(7);
+  return study;
+}
+
+/** Returns a function that downloads the archive. */
+async function prepareArchive(of: string) {
+  const body = { model_store_format: 'tar', include_files: true, include_hidden: true };
+  const { storage_request_id: id } = await ada.post(`${of}/prepare_store_download`, body);
+  return async () => (await ada.user.get(`/api/short_term_storage/${id}`)).text;
+}
+
+it('names an intermediate whose file is gone in an archive, and has the others', async () => {
+  const { id, collection } = await finishStudy();
+  await api.core.blobs.remove(computeTextBlobId('0'.repeat(100)), async () => true);
+  for (const of of [`invocations/${id}`, `histories/${ada.history}`]) {
+    const archive = await (await prepareArchive(of))();
+    expect(archive.match(/it is an intermediate, and no node provides its file/g)).toHaveLength(1);
+    expect(archive).toContain(`\0${'1'.repeat(100)}\0`);
+  }
+  const zip = await ada.user.get(`/api/dataset_collections/${collection}/download`);
+  expect([zip.status, zip.text.includes('NOT_INCLUDED.txt')]).toEqual([200, true]);
+});
+
+it('sends a download although the run has purged its intermediates since it was prepared', async () => {
+  const { id, path, intermediates } = await finishStudy();
+  const download = await prepareArchive(`invocations/${id}`);
+  await ada.remove(path);
+  expect(await download()).toContain('it was purged');
+  const [purged = ''] = intermediates;
+  await expect(api.datasets.open(ada.view, purged)).rejects.toMatchObject({ code: 'datasets/intermediate-gone' });
+  expect(await api.datasets.open(ada.view, purged, { isInArchive: true })).toMatchObject({ size: 100 });
+});
+
+it("delays the purge while the run's history is being exported", async () => {
+  const { id: run } = await finishStudy();
+  await eventually('the run is at rest', () => isRunAtRest(ada.view, run));
+  const id = toHexEntityId(0x7002);
+  const request = createDraftEntry('export.requested', {
+    ...{ id, createdAt: 1, of: 'history', item: ada.history, uri: 'gxfiles://lab/a', format: 'tar', origin: 'here' },
+    ...{ includeFiles: true, includeDeleted: false, includeHidden: true },
+  } as const);
+  await api.core.log.append(ada.user.account, () => [request]);
+  expect(isRunAtRest(ada.view, run)).toBe(false);
+  await api.core.log.append(ada.user.account, () => [
+    createDraftEntry('export.ended', { id, state: 'ok', endedAt: 2 }),
+  ]);
+  expect(isRunAtRest(ada.view, run)).toBe(true);
 });

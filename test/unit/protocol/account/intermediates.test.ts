@@ -40,11 +40,10 @@ const list = (id: string, more: JsonObject = {}) =>
   });
 const reader = (kind: string, id: string, more: JsonObject = {}) =>
   withFields(jobSubmitted(NEW, OTHER), { inputs: { one: [{ kind, id }] }, ...more });
-const exported = (includeFiles: boolean) =>
-  entry('export.requested', {
-    ...{ id: NEW, createdAt: 1, of: 'invocation', item: RUN, uri: 'gxfiles://lab/run', format: 'tar', origin: 'here' },
-    ...{ includeFiles, includeDeleted: false, includeHidden: true },
-  });
+const exported = entry('export.requested', {
+  ...{ id: NEW, createdAt: 1, of: 'invocation', item: RUN, uri: 'gxfiles://lab/run', format: 'tar', origin: 'here' },
+  ...{ includeFiles: true, includeDeleted: false, includeHidden: true },
+});
 
 async function openRun(outcome: JsonObject = {}) {
   const opened = await openTestLog();
@@ -68,8 +67,7 @@ it.for<[string, boolean, DraftLogEntry[]]>([
   ['a grant', true, [entry('dataset.updated', { id: OUTPUT, access: [OTHER], grants: true })]],
   ['a share', true, [entry('history.shared', { id: HISTORY, with: { [OTHER]: OTHER } })]],
   ['a publication', true, [entry('history.updated', { id: HISTORY, published: true })]],
-  ['an export', true, [exported(true)]],
-  ['an export without files', false, [exported(false)]],
+  ['an export', false, [exported]],
   ['the end of a share', false, [entry('history.shared', { id: HISTORY, with: { [OTHER]: null } })]],
   ['a job of its run', false, [reader('collection', LIST, OWN)]],
   ['a copy of its run', false, [datasetCreated(NEW, 2, { copiedFrom: OUTPUT, content, intermediateOf: RUN })]],
