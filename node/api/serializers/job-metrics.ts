@@ -3,10 +3,11 @@ import type { components } from '@galaxyproject/galaxy-api-client';
 import type { JobRecord } from '../../../protocol/account/records.js';
 import { formatBytes } from '../../../protocol/runtime/text/amounts.js';
 import { FIGURE_METRIC_KEYS, getJobFigures, type JobFigures } from '../../data/provenance/job-figures.js';
+import { listSuccessfulRepeats } from '../../data/provenance/recomputed.js';
 import { describeVolunteerCheck } from '../../jobs/rules/job-place.js';
 import {
-  getExistingStepJobs,
   getSubworkflowInvocation,
+  iterateStepJobs,
   type ResolvedWorkflowInvocation,
 } from '../../workflows/invocations/progress.js';
 import { formatGalaxyTime } from './time.js';
@@ -100,10 +101,10 @@ export function serializeInvocationMetrics(invocation: ResolvedWorkflowInvocatio
   return definition.steps.flatMap((step, index) => {
     const inner = step.type === 'subworkflow' ? getSubworkflowInvocation(invocation, index) : undefined;
     if (inner) return serializeInvocationMetrics(inner, `${outer}${index}.`);
-    return getExistingStepJobs(invocation, index).flatMap((id) => {
-      const job = view.isListed?.('job', id) === false ? undefined : view.get('job', id);
-      if (job === undefined) return [];
-      const place = { job_id: id, tool_id: job.tool, step_index: outer === '' ? index : outer + index };
+    const jobs = [...iterateStepJobs(invocation, index)].flatMap((job) => [job, ...listSuccessfulRepeats(view, job)]);
+    return jobs.flatMap((job) => {
+      if (view.isListed?.('job', job.id) === false) return [];
+      const place = { job_id: job.id, tool_id: job.tool, step_index: outer === '' ? index : outer + index };
       return serializeJobMetrics(job).map((metric) => ({ ...metric, ...place, step_label: step.label ?? null }));
     });
   });

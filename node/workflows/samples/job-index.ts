@@ -9,6 +9,7 @@ import { KeyedMutex } from '../../../protocol/runtime/waiting/keyed-mutex.js';
 import { getJobState, type JobState } from '../../data/datasets/job-state.js';
 import { findCurrentAttempt, listEarlierAttempts } from '../../data/provenance/attempts.js';
 import { getJobFigures, type JobFigures } from '../../data/provenance/job-figures.js';
+import { deriveRepeatId, listRepeats, listSuccessfulRepeats } from '../../data/provenance/recomputed.js';
 import { getDescribedJob } from '../../data/sharing/reader-view.js';
 import { getStepJobId, getStepProgress, type ResolvedWorkflowInvocation } from '../invocations/progress.js';
 import { SampleLineage, type SampleNames } from './lineage.js';
@@ -27,6 +28,8 @@ export interface IndexedJob {
   state: JobState;
   /** Undefined if the reader of a shared run may not open the job. */
   figures: JobFigures | undefined;
+  /** Those of the jobs that computed its intermediates again. Absent if there are none. */
+  repeatFigures?: JobFigures[];
 }
 
 export interface IndexedRun {
@@ -154,6 +157,16 @@ class RunJobIndex {
     this.byId.set(job.id, job);
     if (FAILED_JOB_STATES.has(job.state)) this.stale.add(job);
     else this.stale.delete(job);
+    if (job.state === 'ok') this.followRepeats(view, job, latest);
+  }
+
+  /** The id of the next repeat is known in advance, so its first entry marks the job as changed. */
+  private followRepeats(view: AccountView, job: IndexedJob, record: JobRecord): void {
+    const count = listRepeats(view, job.id).length;
+    for (let number = 0; number <= count; number++) this.byId.set(deriveRepeatId(job.id, number), job);
+    if (count === 0) return;
+    const listed = listSuccessfulRepeats(view, record).filter(({ id }) => view.isListed?.('job', id) !== false);
+    job.repeatFigures = listed.map((repeat) => getJobFigures(getDescribedJob(view, repeat.id) ?? repeat));
   }
 }
 

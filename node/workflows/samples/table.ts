@@ -119,9 +119,9 @@ export function sortByUrgency({ stateOf }: SampleTable, jobs: readonly IndexedJo
 const SUMMED_FIGURES = ['runtimeSeconds', 'cpuSeconds', 'inputBytes', 'outputBytes'] as const;
 
 /** Adds times and bytes, and takes the highest peak of memory. */
-export function sumFigures(jobs: Iterable<Pick<IndexedJob, 'figures'>>): FigureTotals {
+export function sumFigures(jobs: Iterable<Pick<IndexedJob, 'figures' | 'repeatFigures'>>): FigureTotals {
   const totals: FigureTotals = { reusedCount: 0 };
-  for (const { figures } of jobs) {
+  for (const figures of Iterator.from(jobs).flatMap((job) => [job.figures, ...(job.repeatFigures ?? [])])) {
     if (figures === undefined) continue;
     if (figures.isReused) totals.reusedCount += 1;
     for (const name of SUMMED_FIGURES) {

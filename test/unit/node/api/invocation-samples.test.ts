@@ -1,5 +1,6 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { createDatatypes } from '../../../../node/formats/datatypes/datatype-registry.js';
+import { RecomputeDrafts } from '../../../../node/jobs/dispatch/recompute/drafts.js';
 import type { SampleTableAnswer } from '../../../../node/workflows/samples/answer.js';
 import { readLastErrorLine } from '../../../../node/workflows/samples/error-line.js';
 import type { JobRecord } from '../../../../protocol/account/records.js';
@@ -71,6 +72,19 @@ it('pages, filters and searches the samples, and follows their jobs', async () =
     { outputs: [{ purged: false, recomputable: false }], earlier_attempts: [] },
   ]);
   expect((await ada.get(`${path}?state=broken`)).status).toBe(400);
+});
+
+it('adds the figures of a repeat to the totals and the metrics', async () => {
+  const { run, load, jobs, view } = await startRun(['liver']);
+  await api.jobs.finish(ada.account, jobs[0] ?? '', { out: 'trimmed' });
+  expect((await load()).totals.runtime_seconds).toBe(1.5);
+  const repeat = new RecomputeDrafts(view, 1);
+  repeat.addRepeat(view.get('job', jobs[0] ?? '') as JobRecord, run);
+  await api.core.log.append(ada.account, () => repeat.drafts);
+  await api.jobs.finish(ada.account, repeat.jobs[0] ?? '', { out: 'trimmed' });
+  const totals = { runtime_seconds: 3 };
+  expect(await load()).toMatchObject({ totals, samples: [{ totals }] });
+  expect((await ada.get(`/api/invocations/${run}/metrics`)).text).toContain(repeat.jobs[0]);
 });
 
 it('downloads all rows as TSV, in which names and errors stay text', async () => {
