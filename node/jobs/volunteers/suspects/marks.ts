@@ -6,6 +6,7 @@
 import { hash } from 'node:crypto';
 import { getPrimaryFile } from '../../../../protocol/account/content.js';
 import { type AccountView, type DatasetRecord, getDatasetContent } from '../../../../protocol/account/records.js';
+import { INTERMEDIATE_REFERENCE_KIND } from '../../../../protocol/log/blob-needs.js';
 import { ACCOUNT_LOG_DB_NAMESPACES } from '../../../../protocol/log/namespaces.js';
 import type { KeyValueStore } from '../../../../protocol/runtime/store/store.js';
 import { Listeners } from '../../../../protocol/runtime/waiting/listeners.js';
@@ -97,7 +98,7 @@ export class SuspectMarks {
   async *findCandidates(hint: string): AsyncIterable<{ account: string; id: string }> {
     for await (const [key] of this.deps.store.iterate(ACCOUNT_LOG_DB_NAMESPACES.blob, { gte: hint, lt: `${hint}~` })) {
       const [, account = '', kind, id = ''] = key.split('/');
-      if (kind === 'dataset') yield { account, id };
+      if (kind === 'dataset' || kind === INTERMEDIATE_REFERENCE_KIND) yield { account, id };
     }
   }
 

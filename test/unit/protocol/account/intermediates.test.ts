@@ -1,5 +1,6 @@
 /** How the account log treats intermediates: when they become ordinary data, and how their files are indexed. */
 import { afterEach, expect, it } from 'vitest';
+import { getHint, SuspectMarks } from '../../../../node/jobs/volunteers/suspects/marks.js';
 import type { DraftLogEntry, JsonObject } from '../../../../protocol/account/entry.js';
 import { isIntermediate } from '../../../../protocol/account/intermediates.js';
 import {
@@ -88,6 +89,11 @@ it.for<[string, boolean, DraftLogEntry[]]>([
 it('keeps the output of a job that may have downloaded it', async () => {
   const { log } = await openRun({ digests: { tool: 'a', inputs: 'b', obstacle: 'network' } });
   expect((await log.needs.of(BLOB)).neededBy).toEqual(new Set([ACCOUNT]));
+});
+
+it('finds an intermediate by the mark of a suspect result', async () => {
+  const marks = new SuspectMarks(await openRun());
+  expect(await Array.fromAsync(marks.findCandidates(getHint(BLOB)))).toEqual([{ account: ACCOUNT, id: OUTPUT }]);
 });
 
 it('records the end of an ordinary reference, also at a holder that gets its start and end together', async () => {
