@@ -2,7 +2,7 @@
 import { createDraftEntry } from '../../../protocol/account/entries.js';
 import type { DraftLogEntry } from '../../../protocol/account/entry.js';
 import { buildKeptDrafts } from '../../../protocol/account/intermediate-uses.js';
-import { isIntermediate, isUnpurgedIntermediate } from '../../../protocol/account/intermediates.js';
+import { isUnpurgedIntermediate } from '../../../protocol/account/intermediates.js';
 import type { ExportRecord } from '../../../protocol/account/kinds/export.js';
 import { isInvocationInProgress } from '../../../protocol/account/kinds/invocation.js';
 import { countRecordGroup, listRecordGroup, type RecordGrouping } from '../../../protocol/account/record-groups.js';
@@ -46,7 +46,8 @@ export function* listKeptFiles(run: ResolvedWorkflowInvocation): Generator<undef
     if (outcome?.state !== 'ok' && outcome?.state !== 'skipped') return undefined;
     for (const made of view.madeBy(id)) {
       const dataset = view.get('dataset', made);
-      if (dataset === undefined || dataset.purged || isIntermediate(dataset)) continue;
+      // An intermediate may have lost its file before the user kept or copied it, and that file would be awaited for ever.
+      if (dataset === undefined || dataset.purged || (dataset.intermediateOf ?? dataset.copiedFrom)) continue;
       for (const { blob } of getDatasetContent(view, dataset)?.files ?? []) blobs.add(blob);
     }
     yield;

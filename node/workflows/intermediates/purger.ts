@@ -190,7 +190,7 @@ export class IntermediatePurger implements LifecycleService {
 
 function mayEndRun({ type, payload }: AccountLogEntry): boolean {
   if (type === 'dataset.created') return payload.intermediateOf !== undefined && payload.content !== undefined;
-  return ['job.outcome', 'export.ended', 'invocation.ended', 'invocation.tidied'].includes(type);
+  return ['job.outcome', 'dataset.purged', 'export.ended', 'invocation.ended', 'invocation.tidied'].includes(type);
 }
 
 function findRuns(view: AccountView, entry: AccountLogEntry): (string | undefined)[] {
@@ -203,6 +203,11 @@ function findRuns(view: AccountView, entry: AccountLogEntry): (string | undefine
 function findRun(view: AccountView, { type, payload }: AccountLogEntry): string | undefined {
   const id = String(payload.id);
   if (type === 'dataset.created') return String(payload.intermediateOf);
+  if (type === 'dataset.purged') {
+    // A purged output gets no more copies, so the run must stop waiting for them.
+    const { intermediateOf, job = '' } = view.get('dataset', id) ?? {};
+    return intermediateOf === undefined ? view.get('job', job)?.intermediates?.run : undefined;
+  }
   if (type !== 'job.outcome') return id;
   const job = view.get('job', id);
   // A conversion belongs to a run only through its output.

@@ -1,5 +1,6 @@
 /** Determines the contents of an invocation's archive: its workflow, inputs and outputs. No I/O. */
 
+import { countInvocationChanges } from '../../../protocol/account/kinds/invocation.js';
 import type { InvocationInput } from '../../../protocol/account/records.js';
 import { UNTRUSTED_INPUT_LIMITS } from '../../../protocol/runtime/input/limits.js';
 import { sanitizePathSegment } from '../../data/datasets/archive-paths.js';
@@ -56,7 +57,8 @@ export function listInvocationItems(invocation: ResolvedWorkflowInvocation): Inv
 /** Yields the outputs of a run's repeats, and what its jobs have read in place of missing intermediates. */
 function* iterateRecomputedItems(invocation: ResolvedWorkflowInvocation): Iterable<InvocationInput> {
   const { view, record } = invocation;
-  if (findRunWithIntermediates(view, record) === undefined) return;
+  // An ordinary run needs repeats only if it was changed after its owner had freed its outputs.
+  if (findRunWithIntermediates(view, record) === undefined && countInvocationChanges(record) === 0) return;
   for (const first of iterateAllInvocationJobs(invocation)) {
     for (const job of [first, ...listSuccessfulRepeats(view, first)]) {
       yield* Object.values(job.inputs)

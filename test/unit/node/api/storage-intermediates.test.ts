@@ -1,8 +1,13 @@
 /** Tests which outputs of a run its owner is offered to free, and how its exports treat those that are gone. */
 import { afterAll, beforeAll, beforeEach, expect, it, onTestFinished, vi } from 'vitest';
+import { RecomputeDrafts } from '../../../../node/jobs/dispatch/recompute/drafts.js';
 import { isRunAtRest } from '../../../../node/workflows/intermediates/purge-plan.js';
+import { IntermediatePurger } from '../../../../node/workflows/intermediates/purger.js';
+import { listInvocationItems } from '../../../../node/workflows/invocations/archive.js';
+import { resolveStoredRun } from '../../../../node/workflows/storage/needed-items.js';
 import { createDraftEntry } from '../../../../protocol/account/entries.js';
 import { buildIntermediatePurge } from '../../../../protocol/account/intermediates.js';
+import { getDatasetContent, type InvocationRecord, type JobRecord } from '../../../../protocol/account/records.js';
 import { ReleaseGate } from '../../../../protocol/releases/gate.js';
 import { removeCollectionTools } from '../../../fixtures/node/api/collection-tools.js';
 import { closeTestApis } from '../../../fixtures/node/api/data-api.js';
@@ -169,4 +174,36 @@ it("delays the purge while the run's history is being exported", async () => {
     createDraftEntry('export.ended', { id, state: 'ok', endedAt: 2 }),
   ]);
   expect(isRunAtRest(ada.view, run)).toBe(true);
+});
+
+it('purges a run without waiting for a former intermediate, or for an output that was purged', async () => {
+  const { intermediates } = await finishStudy();
+  const [used = '', other = ''] = intermediates;
+  await ada.copy(used, await ada.addHistory());
+  const results = [...ada.view.list('dataset')].filter((one) => getDatasetContent(ada.view, one)?.size === 7);
+  const listAwaitingCopies = vi.fn(async (blobs: readonly string[]) => [...blobs]);
+  const { log, leases, runtime } = api.core;
+  const purger = new IntermediatePurger({ ...runtime, log, leases, listAwaitingCopies });
+  onTestFinished(() => purger.stop());
+  await purger.start();
+  purger.open();
+  const [awaited] = results.flatMap((one) => getDatasetContent(ada.view, one)?.files ?? []);
+  await eventually('the run waits', () => listAwaitingCopies.mock.calls.flat(2).includes(awaited?.blob ?? ''));
+  await log.append(ada.user.account, () => results.map(({ id }) => createDraftEntry('dataset.purged', { id })));
+  await eventually('the other intermediate is purged', () => ada.view.get('dataset', other)?.purged);
+  expect(ada.view.get('dataset', used)?.purged).toBe(false);
+});
+
+it('exports what an ordinary run has computed again after a change', async () => {
+  const { id, intermediates } = await runStudy();
+  await ada.finishJobs(7);
+  const { view } = ada;
+  const repeat = new RecomputeDrafts(view, 1);
+  repeat.addRepeat(view.get('job', view.get('dataset', intermediates[0] ?? '')?.job ?? '') as JobRecord, id);
+  const change = createDraftEntry('invocation.repaired', { id, repairs: 1 });
+  await api.core.log.append(ada.user.account, () => [...repeat.drafts, change]);
+  await ada.finishJobs(100);
+  const run = resolveStoredRun(view, view.get('invocation', id) as InvocationRecord);
+  const output = view.get('job', repeat.jobs[0] ?? '')?.outputs.out;
+  expect(run && listInvocationItems(run)).toContainEqual({ kind: 'dataset', id: output, isMarked: false });
 });
