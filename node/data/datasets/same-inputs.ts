@@ -272,14 +272,15 @@ function leavesOf(
 function originOf(view: AccountView, record: DatasetRecord | undefined, id: string): string {
   let origin = record;
   for (let step = 0; step < DEPTH_MAX && origin !== undefined; step += 1) {
-    const source = view.get('dataset', origin.recomputes ?? origin.copiedFrom ?? formerOutput(view, origin) ?? '');
+    const source = view.get('dataset', origin.recomputes ?? origin.copiedFrom ?? findFormerOutput(view, origin) ?? '');
     if (source === undefined || source.extension !== origin.extension) break;
     origin = source;
   }
   return origin?.id ?? id;
 }
 
-function formerOutput(view: AccountView, { job, output }: DatasetRecord): string | undefined {
+/** Returns the id of the output that a cached job's output repeats. */
+export function findFormerOutput(view: AccountView, { job, output }: DatasetRecord): string | undefined {
   const former = job === undefined ? undefined : view.get('job', job)?.copiedFrom;
   return former === undefined || output === undefined ? undefined : view.get('job', former)?.outputs[output];
 }

@@ -5,6 +5,7 @@
 import { join } from 'node:path';
 import type { AccountView } from '../../../protocol/account/records.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
+import { overrideRecords } from '../submit/renamed-inputs.js';
 
 /** Returns a view in which no dataset or collection is deleted. */
 export function withoutDeletions(view: AccountView): AccountView {
@@ -14,12 +15,7 @@ export function withoutDeletions(view: AccountView): AccountView {
     const isGone = isItem && (('deleted' in record && record.deleted) || ('purged' in record && record.purged));
     return isGone ? { ...record, deleted: false, purged: false } : record;
   };
-  return new Proxy(view, {
-    get(target, name) {
-      const value: unknown = Reflect.get(target, name);
-      return name === 'get' ? get : typeof value === 'function' ? value.bind(target) : value;
-    },
-  });
+  return overrideRecords(view, get);
 }
 
 /** Gives an absent blob a path that does not exist, with the last two parts that a fingerprint retains. */

@@ -24,6 +24,7 @@ import { isSuspectJob } from '../../data/provenance/suspect-tag.js';
 import type { Tool } from '../../toolbox/tool.js';
 import { computeNodeSpecificToolDigest } from '../../toolbox/tool-digest.js';
 import type { JobService, JobSubmission } from '../job.js';
+import { createRenamedViews } from './renamed-inputs.js';
 
 /** Each renders a command. The jobs beyond are compared after the response. */
 const COMPARISONS_PER_REQUEST_MAX = 200;
@@ -65,30 +66,32 @@ export async function applyJobCache(
   };
   // The later comparison needs the inputs' files, which would have to be computed again for it.
   let comparisonsLeft = disposal ? Number.POSITIVE_INFINITY : COMPARISONS_PER_REQUEST_MAX;
-  const isCurrent = async (job: JobRecord) => {
-    if (service?.isCurrent === undefined) return true;
-    if (comparisonsLeft-- > 0 && (await service.isCurrent(view, job, disposal !== undefined))) return true;
+  const isCurrent = async (job: JobRecord, shown: AccountView) => {
+    if (service?.isCurrent === undefined) return shown === view;
+    if (comparisonsLeft-- > 0 && (await service.isCurrent(shown, job, disposal !== undefined))) return true;
     // The tool's other jobs would most likely fail too, or take as long.
     comparisonsLeft = 0;
     return false;
   };
-  const reusing = async (submission: JobSubmission): Promise<JobSubmission> => {
+  const reusing = async (submission: JobSubmission, named = view, shown = view): Promise<JobSubmission> => {
     if (submission.known) return submission;
-    const inputs = computeInputsDigest(view, submission.state);
+    const inputs = computeInputsDigest(named, submission.state);
     if (slices.isDue()) await slices.pause();
     for (const job of await listCandidates(inputs)) {
       if (slices.isDue()) await slices.pause();
       if (job.outcome && hasUsableOutputs(view, job, submission, disposal) && isSame(view, job, submission)) {
         // The job itself starts nothing. The original's times stay in the metrics.
         const known = { ...job.outcome, startedAt: null };
-        return (await isCurrent(job)) ? { ...submission, known, copiedFrom: job.id } : submission;
+        return (await isCurrent(job, shown)) ? { ...submission, known, copiedFrom: job.id } : submission;
       }
     }
     return submission;
   };
+  const renamed = disposal && createRenamedViews(view);
   const all: JobSubmission[] = [];
   for (const submission of await linkSkippedJobs(view, submissions)) {
-    const own = await reusing(submission);
+    let own = await reusing(submission);
+    if (renamed && comparisonsLeft > 0) own = await reusing(own, renamed.asFormerly, renamed.withOtherNames);
     all.push(own.known ? own : { ...own, useCached: true });
   }
   return all;
