@@ -339,7 +339,9 @@ export const BUG_MUTATIONS: readonly BugMutation[] = [
     name: 'copied-intermediate',
     incident: 'intermediates',
     breaks: 'no intermediate is replicated',
-    edits: [['protocol/log/blob-needs.ts', 'isIntermediate(dataset) || ofRivals', 'ofRivals']],
+    edits: [
+      ['protocol/log/blob-needs.ts', '(isIntermediate(dataset) && !dataset?.wasOrdinary) || ofRivals', 'ofRivals'],
+    ],
   },
   {
     name: 'same-bytes',
