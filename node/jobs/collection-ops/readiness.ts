@@ -63,10 +63,11 @@ export function checkCollectionOpReadiness(
   if (unfilled) return unfilled;
   if (unknown) return waitForUnknownInput(unknown.id);
   const datasets = found.flatMap(({ dataset }) => dataset ?? []);
-  // Only in a run with intermediates can the copy of a purged one be computed again. An ordinary run has those that its
-  // owner has freed.
+  // The copy of a purged intermediate can be computed again only in its own run. Any other run could pass it on to a
+  // marked output, which would then have no file. An ordinary run has those that its owner has freed.
   const isRecomputable = (dataset: DatasetRecord) =>
-    isIntermediate(dataset) && (job.intermediates || isPartOfRun(view, job.invocation, dataset.intermediateOf));
+    isIntermediate(dataset) &&
+    (job.intermediates?.run === dataset.intermediateOf || isPartOfRun(view, job.invocation, dataset.intermediateOf));
   const purged = datasets.find((dataset) => dataset.purged && !isRecomputable(dataset));
   if (purged) return { is: 'failed', reason: `Dataset ${getHistoryItemNumber(purged)} (${purged.name}) was purged.` };
   const files = new Set((operation.files ?? []).flatMap((path) => (job.inputs[path] ?? []).map(({ id }) => id)));
