@@ -176,5 +176,6 @@ function listGiven(
     });
   const cells = new Map(Object.entries({ ...(input.collection.sheet && list?.sheet?.rows), ...rows }));
   const elements = 'src' in files ? getElementsForCopy(view, files.id) : Object.entries(files.elements).map(toElement);
-  return elements.map((element) => ({ element, row: cells.get(element.identifier) }));
+  const isUnordered = list === undefined && elements.length > 1;
+  return elements.map((element) => ({ element, row: cells.get(element.identifier), isUnordered }));
 }

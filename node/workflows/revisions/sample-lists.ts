@@ -19,6 +19,8 @@ export type SheetRow = SampleSheet['rows'][string];
 export interface GivenSample {
   element: NewCollectionElement;
   row?: SheetRow | undefined;
+  /** Set if the sample was one of several keys of a JSON object, which have no order. */
+  isUnordered?: boolean;
 }
 
 export interface ListedSample {
@@ -96,6 +98,11 @@ export function addSamples(
     const own = orderLike(names, given.get(input.step) ?? [], hasSameIdentifiers(input, first));
     if (own === undefined) {
       const reason = `the inputs "${first.label}" and "${input.label}" are processed side by side, and so need the same new samples`;
+      throw sampleErrors('bad-input', { reason });
+    }
+    const isMatchedByPosition = own.some(({ element }, position) => element.identifier !== names[position]);
+    if (isMatchedByPosition && [...own, ...(given.get(first.step) ?? [])].some(({ isUnordered }) => isUnordered)) {
+      const reason = `the new samples of "${first.label}" and "${input.label}" have different names, so they must be given as collections, which have an order, or one at a time`;
       throw sampleErrors('bad-input', { reason });
     }
     const all = current.get(input.step) ?? [];

@@ -334,6 +334,13 @@ describe('a change of samples', () => {
     await study.change(id, 'leave_out', ['A_1']);
     await study.change(id, 'replace', [], {}, { C_1: 'new' });
     await expect(study.change(id, 'add', [], { D_1: 'D1' })).rejects.toThrow('need the same new samples');
+    const toUnordered = async (data: Record<string, string>) =>
+      (await study.toElements(data)).map((element) => ({ element, isUnordered: true }));
+    const files = new Map([
+      [0, await toUnordered({ 10: 'a', 9: 'b' })],
+      [1, await toUnordered({ '10_2': 'c', '9_2': 'd' })],
+    ]);
+    await expect(study.request(id, { action: 'add', names: [], files })).rejects.toThrow('given as collections');
     await study.change(id, 'add', [], { D_1: 'D1' }, { D_2: 'D2' });
     await study.fixture.crash();
     await study.open();
