@@ -111,6 +111,7 @@ async function openStoppedNodeServices(core: NodeCore): Promise<ExportServices> 
     workflows: new Workflows(sharing),
     pages: new GalaxyPageService(sharing),
     datasets: new Datasets({
+      findHeldElsewhere: undefined,
       ...{ log, ids, clock, blobs, activity: NO_LIVE_JOB_STATES, refresher: undefined, peeks: undefined },
       unwanted: { deleted: () => {} },
       links: createLinkedFileReader(core),

@@ -19,7 +19,7 @@ export interface DatasetReaderDeps extends DatasetContentReaderDeps {
   log: Pick<AccountLog, 'view'>;
   datatypes: Pick<Datatypes, 'get'>;
   /** Returns those of the blobs that another holder has now. Without it, only this node's files count. */
-  findHeldElsewhere?: (blobs: readonly string[]) => Promise<ReadonlySet<string>>;
+  findHeldElsewhere: ((blobs: readonly string[]) => Promise<ReadonlySet<string>>) | undefined;
 }
 
 export interface DatasetOpenOptions {
