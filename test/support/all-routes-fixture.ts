@@ -346,6 +346,7 @@ const FIXED_PATH_VALUES: Record<string, string> = {
   tools: 'cat1',
   tours: 'the-page',
   tags: 'a-tag',
+  samples: 'a-sample',
   licenses: 'MIT',
   decode: '0123456789abcdef',
   encode: '0123456789abcdef',

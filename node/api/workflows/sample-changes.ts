@@ -109,9 +109,11 @@ export const sampleChangeRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     change(request, { action: 'replace', ...parseRequestInput(severalSamples, request.body) }),
   );
 
-  app.delete(all, options, (request) =>
-    change(request, { action: 'leave_out', ...parseRequestInput(withNames, request.body) }),
-  );
+  app.delete(all, options, async (request) => {
+    // A stranger is refused before the body is judged.
+    await loadReadableInvocation(deps, request);
+    return change(request, { action: 'leave_out', ...parseRequestInput(withNames, request.body) });
+  });
 
   app.put(`${all}/:name`, options, (request) => {
     const { name } = parseRequestInput(named, request.params);

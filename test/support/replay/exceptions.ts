@@ -259,6 +259,12 @@ const RUNS = [
     changes: ['.inputs.table.id names another item', '.inputs.table.uuid names another item'],
     note: "A job's inputs name the converted dataset that it read.",
   },
+  {
+    request: /\/metrics$|^GET \/api\/jobs\/\$\w+\?full=true$/,
+    callers: ['admin', 'curator', 'owner', 'session'],
+    changes: [/(the body|\.job_metrics) also has "(cpu\.stat\.usage_usec|memory\.peak|(in|out)put_bytes)"/],
+    note: "A job's metrics include its measured figures.",
+  },
 ];
 
 const STORAGE_DASHBOARD = [
