@@ -60,6 +60,8 @@ export interface NodeSetup {
   hasLongRuns?: boolean;
   /** Whether the node is behind NAT, so that no peer can dial it. */
   dialsOutOnly?: boolean;
+  /** The wrappers of further bundled tools, relative to their folder. */
+  bundledTools?: string[];
   options?: Partial<NodeOptions>;
 }
 
@@ -103,7 +105,8 @@ export class NodeMachine extends SimMachine {
   }
 
   get toolFolders(): string[] {
-    return [join(BUNDLED_TOOLS_FOLDER, 'text', 'cat1.xml'), join(this.softwareFolder, 'tools')];
+    const bundled = ['text/cat1.xml', ...(this.setup.bundledTools ?? [])];
+    return [...bundled.map((path) => join(BUNDLED_TOOLS_FOLDER, path)), join(this.softwareFolder, 'tools')];
   }
 
   /** Writes a tool's wrapper and returns its path. A running node loads it after the command `reload-tools`. */

@@ -63,11 +63,12 @@ it('purges once the result has its copies, and leaves only three copies of it an
       const home = scene.node('Uppsala');
       home.tasks.failsUntilReported.add(INTERMEDIATE_PURGE_TASK);
       const study = await startStudy(scene, await scene.user('anna', home), home);
+      // This comes before the next write, whose response does not wait for all copies of its entries.
+      expect(home.isAllSafe).toBe(true);
       const unmarked = JSON.stringify(buildStudyWorkflow()).replace('workflow_outputs', 'other');
       expect(await study.invoke(JSON.parse(unmarked))).toMatchObject({
         err_msg: expect.stringContaining('marks no outputs'),
       });
-      expect(home.isAllSafe).toBe(true);
 
       const setPaused = (value: boolean) => world.until(home.command('option', { name: 'replication.paused', value }));
       await setPaused(true);
