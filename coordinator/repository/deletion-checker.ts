@@ -109,7 +109,7 @@ export class UnreferencedBlobChecker implements BlobDeletionPolicy {
     );
     return judged.map(({ blob, verdict }): IntermediateFileVerdict => {
       if (awaited.has(blob)) return { is: 'ordinary' };
-      return verdict.is === 'free' && silent.length > 0 ? { is: 'waiting', until: context.now } : verdict;
+      return silent.length > 0 && isIntermediateVerdict(verdict) ? { is: 'unconfirmed' } : verdict;
     });
   }
 

@@ -85,7 +85,7 @@ export const checkIntermediateDeletionCall = defineCall({
     verdicts: z
       .array(
         z.union([
-          z.object({ is: z.enum(['ordinary', 'unknown', 'in-use', 'free']) }),
+          z.object({ is: z.enum(['ordinary', 'unknown', 'unconfirmed', 'in-use', 'free']) }),
           z.object({ is: z.literal('waiting'), until: unixMillisSchema }),
         ]),
       )

@@ -29,6 +29,8 @@ export type IntermediateFileVerdict =
   | { is: 'ordinary' }
   /** No log names the blob. */
   | { is: 'unknown' }
+  /** The logs name only intermediates, but an institution whose local-only accounts may await the blob is silent. */
+  | { is: 'unconfirmed' }
   | { is: 'in-use' }
   /** After `until`, it waits for a job or for a member's report. */
   | { is: 'waiting'; until: number }
@@ -87,5 +89,5 @@ function countReport(report: MemberWritesKnownUntil, endedAt: number | undefined
 }
 
 export function isIntermediateVerdict({ is }: IntermediateFileVerdict): boolean {
-  return is !== 'ordinary' && is !== 'unknown';
+  return is === 'in-use' || is === 'waiting' || is === 'free';
 }

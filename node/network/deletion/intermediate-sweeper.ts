@@ -148,6 +148,7 @@ function getRecheckDelayMs(verdict: IntermediateFileVerdict | undefined, keptAt:
       return verdict.until >= now ? verdict.until - now : Math.min((now - verdict.until) / 4, OVERDUE_RECHECK_MS);
     // The blob stays if a backup is running, for example.
     case 'free':
+    case 'unconfirmed':
       return OVERDUE_RECHECK_MS;
     // Its log may still be on its way.
     case 'unknown':

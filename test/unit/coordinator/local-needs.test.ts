@@ -4,6 +4,7 @@ import { UnreferencedBlobChecker } from '../../../coordinator/repository/deletio
 import { LocalOnlyNeedSurvey } from '../../../coordinator/repository/local-needs.js';
 import type { LocalOnlyBlobNeeds } from '../../../protocol/calls/placement.js';
 import { DAY_MS } from '../../../protocol/deletion/decision.js';
+import { isIntermediateVerdict } from '../../../protocol/deletion/intermediate-decision.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 
@@ -71,6 +72,22 @@ describe('the cleanup of purged files', () => {
       { may: 'go' },
       { may: 'stay', because: 'reports', of: ['Uppsala'] },
     ]);
+  });
+
+  it.each([
+    [true, { name: 'Melbourne', needs: {} }],
+    [false, { name: 'Melbourne', needs: { awaited: ['file'] } }],
+    [false, { name: 'Melbourne' }],
+  ])("lets a drain leave out (%s) an intermediate's file if the local-only institution is %j", async (is, member) => {
+    const log = { needs: { of: async () => ({ neededBy: new Set(), endedAt: undefined }) } } as unknown as AccountLog;
+    const deps = { accounts: () => log, reports: { list: () => [] }, localNeeds: createSurvey(member) };
+    const checker = new UnreferencedBlobChecker({ ...deps, clock: { now: () => now } }, { graceMs: DAY_MS });
+    const files = [{ isInUse: true }, { isInUse: false, purgedAt: now }, { isInUse: false, purgedAt: 1 }];
+    const verdicts = await checker.judgeIntermediates(
+      files.map((facts) => ({ blob: 'file', keptAt: 0, ...facts })),
+      { graceMs: DAY_MS, busySince: undefined },
+    );
+    expect(verdicts.map(isIntermediateVerdict)).toEqual([is, is, is]);
   });
 
   it('names the silent node first among those that hold it up', async () => {
