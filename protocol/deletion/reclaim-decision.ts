@@ -50,6 +50,8 @@ export interface ReclaimFacts {
   endedAt: number | undefined;
   /** The last purge in this node's logs. `isOwn` if this node serves its account. */
   purge: (BlobPurge & { isOwn: boolean }) | undefined;
+  /** The end of the shorter grace period, if only purged intermediates had the blob. */
+  intermediateUntil?: number | undefined;
   network: NetworkBlobFacts | 'standalone' | 'unreachable';
   /** What keeps this node from deleting the blob at the moment. */
   obstacle: 'import' | 'backup' | 'paused' | 'folder' | undefined;
@@ -68,7 +70,7 @@ export function decideReclaim(facts: ReclaimFacts, context: ReclaimContext): Del
   const verdict = remote?.verdict;
   if (verdict?.may === 'stay' && verdict.because === 'needed') return undefined;
   const lastUse = Math.max(keptAt, facts.endedAt ?? 0, remote?.endedAt ?? 0);
-  const graceEnd = lastUse + context.graceMs;
+  const graceEnd = facts.intermediateUntil ?? lastUse + context.graceMs;
   const purgedAt = findPurgeTime(facts, context.now);
   const isPurged = purgedAt !== undefined && keptAt < purgedAt;
   if (!isPurged && context.now < graceEnd)

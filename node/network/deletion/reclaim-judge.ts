@@ -4,6 +4,10 @@ import type { BlobRefWithLastKeptTime, EarlyBlobRemover } from '../../../protoco
 import type { EarlyDeletionQuery } from '../../../protocol/deletion/ask.js';
 import { clampFutureTimestamps, type FutureTimestampClampingClock } from '../../../protocol/deletion/decision.js';
 import {
+  decideIntermediateDeletion,
+  toIntermediateFileFacts,
+} from '../../../protocol/deletion/intermediate-decision.js';
+import {
   type DeletionWait,
   decideReclaim,
   findPurgeTime,
@@ -44,7 +48,8 @@ export interface ReclaimPass {
   problem: string | null;
 }
 
-type LocalFacts = BlobRefWithLastKeptTime & Pick<ReclaimFacts, 'endedAt' | 'purge'> & { neededBy: string[] };
+type LocalFacts = BlobRefWithLastKeptTime &
+  Pick<ReclaimFacts, 'endedAt' | 'purge' | 'intermediateUntil'> & { neededBy: string[] };
 
 export class ReclaimJudge {
   constructor(
@@ -108,7 +113,12 @@ export class ReclaimJudge {
     const { endedAt } = references;
     const found = endedAt === undefined ? undefined : await this.deps.uses.findPurge(blob.blob);
     const purge = found && { ...found, isOwn: this.isCurrent(found.account) };
-    return { ...blob, neededBy: listRetainingAccounts(references), endedAt, purge };
+    const facts = toIntermediateFileFacts(references, blob, this.deps.clock);
+    const context = { now: this.deps.clock.now(), graceMs: this.options.graceMs, busySince: undefined, reports: [] };
+    const verdict = decideIntermediateDeletion(facts, context);
+    const intermediateUntil =
+      verdict.is === 'waiting' ? verdict.until : verdict.is === 'free' ? context.now : undefined;
+    return { ...blob, neededBy: listRetainingAccounts(references), endedAt, purge, intermediateUntil };
   }
 
   private async ask(

@@ -54,7 +54,7 @@ async function append(account: string, draft: DraftLogEntry): Promise<void> {
   clock.ms += 100;
 }
 
-function refer(account: string, number: number): Promise<void> {
+function refer(account: string, number: number, more: object = {}): Promise<void> {
   const files = [{ role: 'primary', path: '', ...file }];
   const content = {
     state: 'ok',
@@ -66,7 +66,7 @@ function refer(account: string, number: number): Promise<void> {
     info: '',
     metadata: {},
   };
-  return append(account, datasetCreated(toHexEntityId(number), 1, { content }));
+  return append(account, datasetCreated(toHexEntityId(number), 1, { content, ...more }));
 }
 
 const purge = (account: string, number: number) =>
@@ -77,10 +77,9 @@ async function referAndPurge(): Promise<void> {
   await purge(ADA, 10);
 }
 
-async function reclaim({ isDryRun = false, isImporting = false } = {}) {
-  clock.ms += PURGE_SETTLE_MS;
+function createJudge(isImporting = false): ReclaimJudge {
   const remover = blobs.earlyRemover as EarlyBlobRemover;
-  const judge = new ReclaimJudge(
+  return new ReclaimJudge(
     {
       ...{ log: test.log, uses: new BlobUseReader(test.store), remover, clock },
       isServed: () => true,
@@ -92,6 +91,11 @@ async function reclaim({ isDryRun = false, isImporting = false } = {}) {
     },
     { graceMs: 30 * DAY_MS },
   );
+}
+
+async function reclaim({ isDryRun = false, isImporting = false } = {}) {
+  clock.ms += PURGE_SETTLE_MS;
+  const [remover, judge] = [blobs.earlyRemover as EarlyBlobRemover, createJudge(isImporting)];
   const { deleted, waiting, stillUsed } = await new SpaceReclaimer({
     ...{ blobs, remover, judge, clock, logger: silentLogger },
     residue: { noteDeletion: async () => {} },
@@ -107,6 +111,19 @@ it('deletes a purged file, but not in a dry run', async () => {
   await referAndPurge();
   expect(await reclaim({ isDryRun: true })).toMatchObject({ deleted: 0, causes: ['grace-period'], isStored: true });
   expect(await reclaim()).toMatchObject({ deleted: file.size, causes: [], isStored: false });
+});
+
+it("names an hour for a purged intermediate's file, unless ordinary data had it too", async () => {
+  const getWaitHours = async () => {
+    const pass = { signal: new AbortController().signal, problem: null };
+    const [judged] = await createJudge().judge(await Array.fromAsync(blobs.list()), pass);
+    return Math.round(((judged?.wait?.until ?? 0) - clock.ms) / 3_600_000);
+  };
+  await refer(ADA, 11, { intermediateOf: toHexEntityId(30) });
+  await purge(ADA, 11);
+  expect(await getWaitHours()).toBe(1);
+  await referAndPurge();
+  expect(await getWaitHours()).toBe(30 * 24);
 });
 
 it('keeps a file until every account has purged it', async () => {
