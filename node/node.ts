@@ -162,6 +162,7 @@ async function assemble(
         domain.changes,
         domain.archiveExports,
         domain.intermediates.purger,
+        domain.intermediates.missingOutputs,
       ];
       await startServingAfterHomeCheck({ neighbours, clock, queues, openRequests: site.opening.end });
     },

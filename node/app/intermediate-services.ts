@@ -1,15 +1,20 @@
-/** Builds the services that purge intermediates and delete their files. Part of the composition root. */
+/** Builds the services that purge intermediates, delete their files, and restore kept outputs. Part of the composition root. */
 import { DAY_MS } from '../../protocol/deletion/decision.js';
 import { JumpResistantClock } from '../../protocol/runtime/cautious-clock.js';
 import { listUnloggedBlobs } from '../data/bulk/unlogged-blobs.js';
+import type { JobManager } from '../jobs/manager.js';
 import { IntermediateJudge } from '../network/deletion/intermediate-judge.js';
 import { IntermediateSweeper } from '../network/deletion/intermediate-sweeper.js';
+import type { MissingFileTracker } from '../network/replication/missing-files.js';
+import { MissingOutputWatcher } from '../workflows/intermediates/missing-outputs.js';
 import { IntermediatePurger } from '../workflows/intermediates/purger.js';
 import type { NodeCore } from './core.js';
 import type { createBlobMaintenance } from './data-services.js';
 
 interface IntermediateServicesDeps {
   maintenance: ReturnType<typeof createBlobMaintenance>;
+  missingFiles: MissingFileTracker;
+  jobs: Pick<JobManager, 'restoreOutputs'>;
   isDeletionPaused: () => boolean;
   busySince: () => number | undefined;
 }
@@ -54,5 +59,25 @@ export function createIntermediateServices(core: NodeCore, deps: IntermediateSer
     'intermediates',
     new IntermediatePurger({ log, leases, listAwaitingCopies, clock, logger }),
   );
-  return { judge, purger };
+  const { missingFiles, jobs } = deps;
+  const isCutOff = () =>
+    isMember() && !neighbours.now.fileHolders?.list().some((one) => one.isRepository && one.isReachable);
+  const missingOutputs = lifecycle.add(
+    'missing outputs',
+    new MissingOutputWatcher({
+      log,
+      isWatched: (account) => purger.isWatching(account),
+      listMissing: () => (isCutOff() ? [] : missingFiles.listFiles()),
+      selectMissing: async (some) => {
+        const absent = some.filter((blob) => !blobs.has(blob));
+        const held = await missingFiles.findHeld(absent);
+        return absent.filter((blob) => !held.has(blob));
+      },
+      restore: (...request) => jobs.restoreOutputs(...request),
+      release: (replaced) => judges.release(replaced),
+      clock,
+      logger,
+    }),
+  );
+  return { judge, purger, missingOutputs };
 }

@@ -131,7 +131,7 @@ export async function createNodeFeatureServices({ core, ledger, siteUrl, isDelet
     release: (blobs) => maintenance.judges.release(blobs),
   });
   const intermediates = createIntermediateServices(core, {
-    maintenance,
+    ...{ maintenance, missingFiles, jobs },
     // An import stores a history's files long before it logs them.
     isDeletionPaused: () => isDeletionPaused() || imports.isRunning,
     // An hour after its delivery, the home's report covers an outcome.

@@ -220,6 +220,10 @@ export class JobManager implements JobService, LifecycleService {
     return this.keeper.recomputer.provide(account, request, signal);
   }
 
+  restoreOutputs(...request: Parameters<JobTracker['restorer']['restore']>) {
+    return this.keeper.restorer.restore(...request);
+  }
+
   cancel(account: string, job: string, reason?: string): Promise<void> {
     return this.cancelAll(account, [job], reason);
   }

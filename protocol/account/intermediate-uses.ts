@@ -8,7 +8,7 @@ import type { DraftLogEntry } from './entry.js';
 import { isUnpurgedIntermediate } from './intermediates.js';
 import { KEPT_FILES_PER_ENTRY_MAX } from './kinds/dataset.js';
 import { listRecordGroup, type RecordGrouping } from './record-groups.js';
-import { type AccountView, getDatasetContent } from './records.js';
+import { type AccountView, getDatasetContent, type JobRecord } from './records.js';
 
 type ItemOrValue = { kind: 'dataset' | 'collection'; id: string } | { kind: 'value' };
 type NewDataset = LogEntryPayload<'dataset.created'>;
@@ -53,6 +53,15 @@ export function buildKeptDrafts(view: AccountView, id: string): DraftLogEntry[] 
   do drafts.push(createDraftEntry('dataset.kept', { id, files: files.splice(0, KEPT_FILES_PER_ENTRY_MAX) }));
   while (files.length > 0);
   return drafts;
+}
+
+/**
+ * Returns the run whose intermediates a job may read without keeping them. A conversion belongs to a run only through
+ * its output, and the jobs of a run that was freed afterwards have no marker.
+ */
+export function findJobRun(view: AccountView, job: JobRecord | undefined): string | undefined {
+  const [output = ''] = Object.values(job?.outputs ?? {});
+  return job?.intermediates?.run ?? view.get('dataset', output)?.intermediateOf ?? job?.invocation;
 }
 
 /** Collects the intermediates that the entries of one append use. */
@@ -119,9 +128,7 @@ class IntermediateUses {
   /** A job outside the run keeps what it reads in place of a lost intermediate, as it would the intermediate. */
   private readSwitch(id: string, inputs: SubmittedJob['inputs']): void {
     const job = this.view.get('job', id);
-    const [output = ''] = Object.values(job?.outputs ?? {});
-    const run = job?.intermediates?.run ?? this.view.get('dataset', output)?.intermediateOf;
-    this.addItems(Object.values(inputs).flat(), run);
+    this.addItems(Object.values(inputs).flat(), findJobRun(this.view, job));
   }
 
   /** Only its run shows that a tool has downloaded something. */

@@ -24,7 +24,7 @@ export interface IntermediateFields {
   purged?: boolean | undefined;
 }
 
-/** The `listedFor` index key of the runs that keep only their marked outputs. */
+/** The `listedFor` index key of the runs that keep only their marked outputs, and of the intermediates that repeats made. */
 export const INTERMEDIATE_RUNS_INDEX_KEY = 'with intermediates';
 
 /** Returns the `listedFor` index key of a run's unpurged intermediates. */

@@ -33,6 +33,11 @@ export function listSuccessfulRepeats(view: AccountView, job: JobRecord): JobRec
   return listRepeats(view, job.id).filter(({ intermediates, outcome }) => intermediates && outcome?.state === 'ok');
 }
 
+/** Whether a dataset of the job no longer has the content that the job's outcome names. */
+export function hasRestoredOutputs(view: AccountView, job: JobRecord): boolean {
+  return view.madeBy(job.id).some((id) => view.get('dataset', id)?.restoredBy !== undefined);
+}
+
 /** Returns the job with the inputs that it had before they were switched to stand-ins. */
 export function getSubmittedJob(job: JobRecord): JobRecord {
   const { recomputedInputs } = job;
@@ -66,10 +71,12 @@ export function hasSameBytes(one: DatasetContent | undefined, other: DatasetCont
 
 /** Says of a repeat's output, or of a copy that stands in, whether it equals the dataset that it makes again. */
 export function describeRecomputedDataset(view: AccountView, dataset: DatasetRecord): string | undefined {
+  if (dataset.restoredBy !== undefined)
+    return `No node provided the first file of this result. Job ${dataset.restoredBy} computed it again, with other bytes.`;
   const content = dataset.recomputes === undefined ? undefined : getDatasetContent(view, dataset);
   const first = content && getContentById(view, dataset.recomputes);
   if (!content?.files.length || !first?.files.length) return undefined;
-  return hasSameBytes(content, first)
+  return hasSameBytes(content, first) && !view.get('dataset', dataset.recomputes ?? '')?.restoredBy
     ? 'This result was needed again, and has the same bytes as at first.'
     : 'This result was computed again, and its bytes differ from those of the first run.';
 }
@@ -78,8 +85,9 @@ export function describeRecomputedDataset(view: AccountView, dataset: DatasetRec
 export function describeRepeat(view: AccountView, job: JobRecord): string | undefined {
   if (job.repeats === undefined || job.outcome?.state !== 'ok') return undefined;
   const outputs = [...indexRunOutputs(view, job)];
+  const isRestored = (id: string) => view.get('dataset', id)?.restoredBy !== undefined;
   const count = outputs.filter(
-    (ids) => !hasSameBytes(getContentById(view, ids[0]), getContentById(view, ids[1])),
+    (ids) => isRestored(ids[0]) || !hasSameBytes(getContentById(view, ids[0]), getContentById(view, ids[1])),
   ).length;
   const result =
     count === 0

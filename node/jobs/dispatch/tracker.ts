@@ -33,6 +33,7 @@ import { InputFetcher, type InputFetcherDeps } from './inputs/input-fetcher.js';
 import { CollectionOperationJobs } from './operation-jobs.js';
 import type { JobSchedulingDecision } from './placement.js';
 import { InputRecomputer, type InputRecomputerDeps } from './recompute/recomputer.js';
+import { OutputRestorer } from './recompute/restorer.js';
 import { RepeatSupervisor } from './recompute/supervisor.js';
 import { JobAssessor } from './tracking/assessor.js';
 import { JobEnqueuer } from './tracking/enqueuer.js';
@@ -89,6 +90,7 @@ export class JobTracker {
   readonly early: JobStartWriteCoalescer;
   readonly inputFetcher: InputFetcher;
   readonly recomputer: InputRecomputer;
+  readonly restorer: OutputRestorer;
   readonly needs: JobsAwaitingToolsOrData;
   readonly restedLenders: LenderCooldowns;
   readonly prospects: JobWaitExplainer;
@@ -132,6 +134,7 @@ export class JobTracker {
     const parts = { ...deps, keeper: this, dispatcher: this.dispatcher, waiters: this.waiters };
     this.repeats = new RepeatSupervisor(parts);
     this.recomputer = new InputRecomputer({ ...parts, supervisor: this.repeats }, options);
+    this.restorer = new OutputRestorer({ ...parts, supervisor: this.repeats, recomputer: this.recomputer });
     this.inputFetcher = new InputFetcher({ ...parts, recomputer: this.recomputer }, options);
     this.needs = new JobsAwaitingToolsOrData(deps);
     this.restedLenders = new LenderCooldowns(deps);

@@ -8,6 +8,7 @@ import { refreshRecordGroups } from '../../../protocol/account/record-groups.js'
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
 import { EventLoopYielder } from '../../../protocol/runtime/event-loop-yielder.js';
 import { areAllJobOutputsUndeleted } from '../../data/datasets/same-inputs.js';
+import { hasRestoredOutputs } from '../../data/provenance/recomputed.js';
 import { isSuspectJob } from '../../data/provenance/suspect-tag.js';
 import { findRunDifference, type JobInAccount, type WantedResult } from './equal-runs.js';
 import { listDiscoveredDatasets } from './originals.js';
@@ -32,6 +33,7 @@ export async function hasOwnJobWithData({ view, job }: JobInAccount, data: strin
 /** Whether a job's result is sound, and its owner still has all of it. */
 export function isOwnResultIntact({ view, job }: JobInAccount): boolean {
   if (job.outcome?.state !== 'ok' || isSuspectJob(view, job) || !areAllJobOutputsUndeleted(view, job)) return false;
+  if (hasRestoredOutputs(view, job)) return false;
   return listDiscoveredDatasets({ view, job }).every(({ deleted, purged }) => !deleted && !purged);
 }
 

@@ -20,6 +20,7 @@ import {
   normalizeJobInputs,
 } from '../../data/datasets/same-inputs.js';
 import { JSON_VALUE_DATATYPE } from '../../data/datasets/value-content.js';
+import { hasRestoredOutputs } from '../../data/provenance/recomputed.js';
 import { isSuspectJob } from '../../data/provenance/suspect-tag.js';
 import type { Tool } from '../../toolbox/tool.js';
 import { computeNodeSpecificToolDigest } from '../../toolbox/tool-digest.js';
@@ -132,7 +133,7 @@ function hasUsableOutputs(
     const collection = view.get('collection', id);
     return collection !== undefined && (!collection.deleted || isDisposed(name));
   };
-  return hasDatasets && Object.entries(job.outputCollections ?? {}).every(isThere);
+  return hasDatasets && !hasRestoredOutputs(view, job) && Object.entries(job.outputCollections ?? {}).every(isThere);
 }
 
 /** Returns the jobs of some groups whose results are not suspect and not deleted, newest first. */

@@ -112,6 +112,10 @@ export class MissingFileTracker implements LifecycleService {
     return this.missing.list(account);
   }
 
+  *listFiles(): Generator<{ blob: BlobId; isLost: boolean; uses: readonly MissingFileUse[] }> {
+    for (const [blob, { place, uses }] of this.missing.entries()) yield { blob, isLost: place.is === 'nowhere', uses };
+  }
+
   get isSearching(): boolean {
     return this.suspects.size > 0;
   }

@@ -15,7 +15,8 @@ import {
   type ResolvedWorkflowInvocation,
 } from '../invocations/progress.js';
 
-const OPEN_JOBS_BY_RUN = groupOpenJobsBy(({ intermediates }) => intermediates?.run);
+/** In a run that was freed afterwards, only the repeats have `intermediates`. */
+const OPEN_JOBS_BY_RUN = groupOpenJobsBy(({ intermediates, invocation }) => intermediates?.run ?? invocation);
 /** An export on completion is listed under its run. An account has at most 100 others, which share this key. */
 const ON_REQUEST = 'on request';
 const OPEN_EXPORTS: RecordGrouping<'export'> = {

@@ -4,7 +4,7 @@
  * of work, so any home node can continue, and a revised run is purged again.
  */
 import type { AccountLogEntry } from '../../../protocol/account/entry.js';
-import { RUNS_BY_HISTORY } from '../../../protocol/account/intermediate-uses.js';
+import { findJobRun, RUNS_BY_HISTORY } from '../../../protocol/account/intermediate-uses.js';
 import { getIntermediatesIndexKey, INTERMEDIATE_RUNS_INDEX_KEY } from '../../../protocol/account/intermediates.js';
 import { countInvocationChanges } from '../../../protocol/account/kinds/invocation.js';
 import { listRecordGroup } from '../../../protocol/account/record-groups.js';
@@ -25,6 +25,10 @@ import { buildPurgeDrafts, findExportedHistory, isRunAtRest, listKeptFiles } fro
 const PURGES_PER_APPEND = 200;
 const FILES_PER_CHECK = 1000;
 const RECHECK = { firstMs: 250, mostMs: 60_000 };
+const RUN_ENDING_TYPES: ReadonlySet<string> = new Set([
+  ...['job.outcome', 'dataset.purged', 'export.ended'],
+  ...['invocation.ended', 'invocation.tidied', 'invocation.output_missing'],
+]);
 
 export interface IntermediatePurgerDeps {
   log: Pick<AccountLog, 'append' | 'view' | 'onApplied' | 'listedFor'>;
@@ -46,7 +50,7 @@ interface Attempt {
 
 export class IntermediatePurger implements LifecycleService {
   private readonly background: BackgroundTasks;
-  /** The runs that keep only their marked outputs, by account. */
+  /** The runs that keep only their marked outputs, and the freed ones that have repeats, by account. */
   private readonly runs = new Map<string, Set<string>>();
   private readonly attempts = new Map<string, Attempt>();
   private unsubscribe = () => {};
@@ -68,8 +72,15 @@ export class IntermediatePurger implements LifecycleService {
       attempt: async (signal) => {
         for await (const { account, id } of this.deps.log.listedFor(INTERMEDIATE_RUNS_INDEX_KEY, 'invocation')) {
           signal.throwIfAborted();
-          this.runs.getOrInsertComputed(account, () => new Set()).add(id);
+          this.addRun(account, id);
           if (this.isHome(account) && (await this.hasIntermediates(id))) this.look(account, id);
+        }
+        for await (const { account, id } of this.deps.log.listedFor(INTERMEDIATE_RUNS_INDEX_KEY, 'dataset')) {
+          signal.throwIfAborted();
+          const run = (await this.deps.log.view(account, { inPassing: true })).get('dataset', id)?.intermediateOf;
+          if (run === undefined || this.runs.get(account)?.has(run)) continue;
+          this.addRun(account, run);
+          this.look(account, run);
         }
       },
     });
@@ -85,10 +96,20 @@ export class IntermediatePurger implements LifecycleService {
     for (const run of this.runs.get(account) ?? []) this.look(account, run);
   }
 
+  /** Whether this node is the home of an account that has runs with intermediates. */
+  isWatching(account: string): boolean {
+    return this.runs.has(account) && this.isHome(account);
+  }
+
+  private addRun(account: string, run: string): void {
+    this.runs.getOrInsertComputed(account, () => new Set()).add(run);
+  }
+
   private onApplied(account: string, entries: readonly AccountLogEntry[]): void {
     for (const { type, payload } of entries) {
-      if (type === 'invocation.created' && payload.keepsOnlyMarked)
-        this.runs.getOrInsertComputed(account, () => new Set()).add(String(payload.id));
+      if (type === 'invocation.created' && payload.keepsOnlyMarked) this.addRun(account, String(payload.id));
+      if (type === 'dataset.created' && payload.recomputes && payload.intermediateOf)
+        this.addRun(account, String(payload.intermediateOf));
     }
     const runs = this.runs.get(account);
     const relevant = runs && this.isHome(account) ? entries.filter(mayEndRun) : [];
@@ -189,8 +210,8 @@ export class IntermediatePurger implements LifecycleService {
 }
 
 function mayEndRun({ type, payload }: AccountLogEntry): boolean {
-  if (type === 'dataset.created') return payload.intermediateOf !== undefined && payload.content !== undefined;
-  return ['job.outcome', 'dataset.purged', 'export.ended', 'invocation.ended', 'invocation.tidied'].includes(type);
+  if (type !== 'dataset.created') return RUN_ENDING_TYPES.has(type);
+  return (payload.intermediateOf ?? payload.restoredBy) !== undefined && payload.content !== undefined;
 }
 
 function findRuns(view: AccountView, entry: AccountLogEntry): (string | undefined)[] {
@@ -202,15 +223,12 @@ function findRuns(view: AccountView, entry: AccountLogEntry): (string | undefine
 
 function findRun(view: AccountView, { type, payload }: AccountLogEntry): string | undefined {
   const id = String(payload.id);
+  if (payload.restoredBy !== undefined) return view.get('job', String(payload.restoredBy))?.intermediates?.run;
   if (type === 'dataset.created') return String(payload.intermediateOf);
   if (type === 'dataset.purged') {
     // A purged output gets no more copies, so the run must stop waiting for them.
     const { intermediateOf, job = '' } = view.get('dataset', id) ?? {};
     return intermediateOf === undefined ? view.get('job', job)?.intermediates?.run : undefined;
   }
-  if (type !== 'job.outcome') return id;
-  const job = view.get('job', id);
-  // A conversion belongs to a run only through its output.
-  const [output = ''] = Object.values(job?.outputs ?? {});
-  return job?.intermediates?.run ?? view.get('dataset', output)?.intermediateOf;
+  return type === 'job.outcome' ? findJobRun(view, view.get('job', id)) : id;
 }

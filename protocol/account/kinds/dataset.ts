@@ -12,7 +12,7 @@ import {
 } from '../content.js';
 import { copyControlSchema } from '../copy-control.js';
 import type { JsonObject } from '../entry.js';
-import { getIntermediatesIndexKey } from '../intermediates.js';
+import { getIntermediatesIndexKey, INTERMEDIATE_RUNS_INDEX_KEY } from '../intermediates.js';
 import {
   type AccountLogRecordBase,
   accountRecordNameSchema,
@@ -76,6 +76,8 @@ const created = z.object({
   intermediateOf: entityId.optional(),
   /** The dataset whose content this one makes again, perhaps with other bytes. Absent up to 0.6.0. */
   recomputes: entityId.optional(),
+  /** The repeat whose output is now the content, because no node provided the first files. Absent up to 0.6.0. */
+  restoredBy: entityId.optional(),
   /** In a copy of an HTML file: the tool output that it is, which only the original's job proves. Absent up to 0.3.0. */
   htmlSource: z
     .object({
@@ -162,13 +164,17 @@ function withGrants<P extends { access?: string[] | undefined; manage?: unknown;
 export const datasetRecordKind = defineRecordKind<DatasetRecord, Created>()({
   defaults: { purged: false, metadata: {} },
   isShareable: true,
-  listedFor: ({ purged, content, intermediateOf, kept }) => {
+  listedFor: ({ purged, content, intermediateOf, kept, recomputes }) => {
     if (purged) return [];
     const ofRun = intermediateOf === undefined || kept ? [] : [getIntermediatesIndexKey(intermediateOf)];
+    // Only these show that an ordinary run, whose owner has freed its intermediates, has new ones.
+    if (ofRun.length > 0 && recomputes !== undefined) ofRun.push(INTERMEDIATE_RUNS_INDEX_KEY);
     return [...getLinkedFileIndexKeys([content]), ...ofRun];
   },
-  needs: ({ purged, content, moreFiles = [], job, output }, outcomeOf) => {
+  needs: ({ purged, content, moreFiles = [], moreFilesRank, job, output, made: rank, restoredBy }, outcomeOf) => {
     if (purged) return [];
+    if (restoredBy !== undefined)
+      return [...(content?.files ?? []), ...(moreFilesRank?.[1] === rank?.attempt ? moreFiles : [])];
     const made = job === undefined || output === undefined ? undefined : outcomeOf(job)?.outputs[output];
     return [...(content?.files ?? []), ...moreFiles, ...(made?.files ?? [])];
   },

@@ -157,6 +157,19 @@ type End = Omit<z.output<typeof ended>, 'id'>;
 /** Precedence of conflicting final states. A cancellation wins even if another home node was unaware of it. */
 const STATE_PRECEDENCE = { scheduled: 0, failed: 1, cancelled: 2 } as const;
 
+/** The `listedFor` index key of the runs that have a `missingOutput`. */
+export const MISSING_OUTPUT_INDEX_KEY = 'with a missing output';
+
+const missingOutput = z.object({
+  dataset: entityId,
+  /** The index of the outermost workflow's step that made it. */
+  step: z.number().int().nonnegative(),
+  details: z.string().max(4096),
+  /** The value of `countInvocationChanges` for which it holds. */
+  changes: z.number().int().nonnegative(),
+  at: timestampSchema,
+});
+
 export interface InvocationRecord extends AccountLogRecordBase, Created {
   /** Progress by step index. Ordinary single-job steps are omitted. */
   steps: { [index: string]: InvocationStepProgress };
@@ -179,6 +192,8 @@ export interface InvocationRecord extends AccountLogRecordBase, Created {
   laterReviews?: Record<string, boolean>;
   /** The ends after a revision or repair, by `toLaterEndKey`. */
   laterEnds?: Record<string, End>;
+  /** A kept output that has no file and cannot be computed again. It turns the end `scheduled` into `failed`. */
+  missingOutput?: z.output<typeof missingOutput> | null;
   /** How often a failed job of the run has been replaced. */
   repairs?: number;
   /** The value of `countInvocationChanges` at the last cleanup. */
@@ -226,11 +241,19 @@ function resolveChanges(stored: Partial<InvocationRecord>): Partial<InvocationRe
   };
 }
 
+function resolveMissingOutput(record: Partial<InvocationRecord>): Partial<InvocationRecord> {
+  const { ended, missingOutput: missing } = record;
+  if (ended?.state !== 'scheduled' || missing?.changes !== countInvocationChanges(record)) return record;
+  const message = { reason: 'unexpected_failure', workflow_step_id: missing.step, details: missing.details };
+  return { ...record, ended: { state: 'failed', endedAt: missing.at, messages: [message] } };
+}
+
 export const invocationKind = defineRecordKind<InvocationRecord, Created>()({
   defaults: { steps: {}, reviews: {}, tidied: false },
   isShareable: true,
-  resolve: resolveChanges,
-  listedFor: ({ forks, keepsOnlyMarked }) => [
+  resolve: (stored) => resolveMissingOutput(resolveChanges(stored)),
+  listedFor: ({ forks, keepsOnlyMarked, missingOutput }) => [
+    ...(missingOutput ? [MISSING_OUTPUT_INDEX_KEY] : []),
     ...(forks ? [REPLANNED_INVOCATIONS_INDEX_KEY] : []),
     ...(keepsOnlyMarked ? [INTERMEDIATE_RUNS_INDEX_KEY] : []),
   ],
@@ -297,6 +320,13 @@ export const invocationKind = defineRecordKind<InvocationRecord, Created>()({
       patches: ({ id, repairs }) => [
         { kind: 'invocation', id, best: { repairs: { rank: [repairs, 0], value: repairs } } },
       ],
+      thing: 'nothing',
+      blobs: 'none',
+    }),
+    'invocation.output_missing': defineLogEntryType({
+      said: 'fails a scheduled invocation whose kept output has no file and cannot be computed again; null withdraws that',
+      schema: z.object({ id: entityId, missingOutput: missingOutput.nullable() }),
+      patches: (payload) => [createUpsertPatch('invocation', payload)],
       thing: 'nothing',
       blobs: 'none',
     }),

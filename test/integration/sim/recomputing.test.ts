@@ -2,6 +2,7 @@
 
 import { expect, it } from 'vitest';
 import { isUploadJob } from '../../../node/data/datasets/job-state.js';
+import { getContentById } from '../../../node/data/provenance/recomputed.js';
 import { createDraftEntry } from '../../../protocol/account/entries.js';
 import { isUnpurgedIntermediate } from '../../../protocol/account/intermediates.js';
 import { runWithDifferingNodes } from '../../sim/differing-nodes.js';
@@ -10,7 +11,13 @@ import { getFirstHistoryId } from '../../sim/mutations/scenario.js';
 type Stage = Parameters<Parameters<typeof runWithDifferingNodes>[1]>[0];
 
 function playStudy(varies: boolean, play: (stage: Stage & Awaited<ReturnType<typeof createStudy>>) => Promise<void>) {
-  const setup = { tools: [{ id: 'trim', varies }, { id: 'align', varies }, { id: 'call' }] };
+  const setup = {
+    tools: [
+      { id: 'trim', varies },
+      { id: 'align', varies },
+      { id: 'call', varies },
+    ],
+  };
   const setups = { Uppsala: setup, Freiburg: setup, Lyon: setup };
   return runWithDifferingNodes(setups, async (stage) => play({ ...stage, ...(await createStudy(stage)) }));
 }
@@ -22,7 +29,7 @@ async function createStudy({ scene, anna, api, view }: Stage) {
   return {
     listJobs,
     /** Runs trim, align, a pause and call on each sample. Returns a function that ends the pause. */
-    async start(samples: string[], options: object, callOutput: object = {}) {
+    async start(samples: string[], options: object, callOutput: object = {}, marked = ['call']) {
       for (const name of samples) if (!reads.has(name)) reads.set(name, await scene.dataset(anna, `${name}\n`));
       const element_identifiers = samples.map((name) => ({ name, src: 'hda', id: reads.get(name) }));
       const list = { type: 'dataset_collection', collection_type: 'list', name: 'reads', element_identifiers };
@@ -34,7 +41,7 @@ async function createStudy({ scene, anna, api, view }: Stage) {
         call: { tool_id: 'call', in: { input1: 'pause' }, ...callOutput },
       };
       const inputs = { reads: { type: 'collection', collection_type: 'list' } };
-      const outputs = { calls: { outputSource: 'call/out_file1' } };
+      const outputs = Object.fromEntries(marked.map((step) => [`${step}s`, { outputSource: `${step}/out_file1` }]));
       const workflow = await api('POST', '/api/workflows', {
         workflow: { class: 'GalaxyWorkflow', inputs, outputs, steps },
       });
@@ -103,6 +110,87 @@ it('a run names the step and the sample that cannot be computed again', () =>
     const text = expect.stringContaining('by step 2 (trim) for the sample "a". The program does not start.');
     expect(await resume()).toEqual([{ state: 'error', text }]);
     await scene.restart(uppsala);
+  }));
+
+/** Kills the home, and removes the copies of a tool's outputs, as if it had died before it could send them. */
+async function loseOutputs({ scene, anna, uppsala, view }: Stage, tool: string): Promise<string[]> {
+  const { world } = scene;
+  await world.pass(5000);
+  const log = await view();
+  const ids = [...log.list('job')].flatMap((job) => (job.tool === tool ? (job.outputs.out_file1 ?? []) : []));
+  const files = ids.flatMap((id) => getContentById(log, id)?.files ?? []);
+  uppsala.kill();
+  const others = world.nodes.flatMap((node) => (node === uppsala ? [] : node.parts));
+  for (const { blobs } of [world.coordinator.parts.repository, ...others])
+    for (const { blob } of files) await world.until(blobs.remove(blob, async () => true));
+  await world.pass(90_000);
+  await world.until(anna.comeBack());
+  return ids;
+}
+
+/** Waits until the datasets have new content, and requires that no file of the user is missing or at risk. */
+async function untilRestored({ scene, anna, view }: Stage, ids: string[]): Promise<void> {
+  const log = await view();
+  await scene.until('they are restored', () => ids.every((id) => log.get('dataset', id)?.restoredBy));
+  await scene.world.pass(45_000);
+  const home = scene.homeOf(anna);
+  expect(home?.services.domain.missingFiles.listMissing()).toEqual([]);
+  expect(home?.isAllSafe).toBe(true);
+  for (const id of ids) await scene.keepResult(anna, id);
+}
+
+it('a kept output that died with its home is restored with other bytes, and the job that reads it goes on', () =>
+  playStudy(true, async (stage) => {
+    const resume = await stage.start(['a', 'b'], KEEP, {}, ['align', 'call']);
+    const aligned = await loseOutputs(stage, 'align');
+    expect((await resume()).map(({ state }) => state)).toEqual(['ok', 'ok']);
+    await untilRestored(stage, aligned);
+    const log = await stage.view();
+    for (const { inputs, outcome } of await stage.listJobs('call')) {
+      const id = inputs.input1?.[0]?.id ?? '';
+      expect(outcome?.inputBlobs).toEqual({ [id]: getContentById(log, id)?.files[0]?.blob });
+    }
+    expect([...log.list('dataset')].filter(isUnpurgedIntermediate)).toEqual([]);
+    await stage.scene.restart(stage.uppsala);
+  }));
+
+it('a run counts as failed for as long as a kept output that no step reads cannot be restored', () =>
+  playStudy(true, async (stage) => {
+    const { scene, anna, api, view } = stage;
+    await (await stage.start(['a'], KEEP))();
+    for (const node of scene.world.nodes) node.failingTools.add('call');
+    const calls = await loseOutputs(stage, 'call');
+    const log = await view();
+    const [{ id } = { id: '' }] = log.list('invocation');
+    await scene.until('the run fails', () => log.get('invocation', id)?.ended?.state === 'failed');
+    const details = expect.stringContaining('(call) for the sample "a". The program does not start.');
+    expect(await api('GET', `/api/invocations/${id}`)).toMatchObject({ state: 'failed', messages: [{ details }] });
+
+    for (const node of scene.world.nodes) node.failingTools.delete('call');
+    await scene.run(anna, 'trim', calls[0] ?? '');
+    await untilRestored(stage, calls);
+    expect(log.get('invocation', id)?.ended?.state).toBe('scheduled');
+    await scene.restart(stage.uppsala);
+  }));
+
+it('a job fails and names the step if the kept output that it reads cannot be restored', () =>
+  playStudy(true, async (stage) => {
+    const resume = await stage.start(['a'], KEEP, {}, ['align', 'call']);
+    for (const node of stage.scene.world.nodes) node.failingTools.add('align');
+    await loseOutputs(stage, 'align');
+    const text = expect.stringContaining('(align) for the sample "a". The program does not start.');
+    expect(await resume()).toEqual([{ state: 'error', text }]);
+    await stage.scene.restart(stage.uppsala);
+  }));
+
+it('the intermediates of a history that is published after a crash are restored', () =>
+  playStudy(true, async (stage) => {
+    await stage.start(['a'], KEEP);
+    const ids = [...(await stage.view()).list('dataset')].filter(isUnpurgedIntermediate).map(({ id }) => id);
+    await stage.move();
+    await stage.api('PUT', `/api/histories/${getFirstHistoryId(stage.anna)}/publish`);
+    await untilRestored(stage, ids);
+    await stage.scene.restart(stage.uppsala);
   }));
 
 it.each([

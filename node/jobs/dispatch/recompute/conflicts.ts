@@ -20,6 +20,8 @@ import { listJobInputDatasets } from '../../rules/job-inputs.js';
 
 export interface ConflictContext {
   hasBlob(blob: string): boolean;
+  /** Whether the blob is one of ordinary data that is to be restored, and so does not remain. */
+  isMissing(blob: string): boolean;
   /** An attempt that was lost with its node has left nothing. */
   isRunning(job: string): boolean;
   /** Whether the finished job may have drawn random numbers without a seed. */
@@ -113,7 +115,7 @@ function findRemainingResult(
   view: AccountView,
   history: string,
   datasets: readonly DatasetRecord[],
-  { hasBlob, isRunning }: ConflictContext,
+  { hasBlob, isMissing, isRunning }: ConflictContext,
 ): DatasetRecord | undefined {
   if (datasets.length === 0) return undefined;
   const readers = indexReaders(view, history, isRunning);
@@ -122,7 +124,7 @@ function findRemainingResult(
   for (const dataset of reached.values()) {
     const blob = getPrimaryFile(getDatasetContent(view, dataset))?.id;
     const isLive = !sources.has(dataset.id) && (blob === undefined || hasBlob(blob));
-    if (!dataset.purged && (isLive || !isIntermediate(dataset))) return dataset;
+    if (!dataset.purged && !isMissing(blob ?? '') && (isLive || !isIntermediate(dataset))) return dataset;
     for (const id of readers.flatMap((index) => index.get(blob ?? '') ?? []).flatMap((job) => view.madeBy(job))) {
       const result = view.get('dataset', id);
       if (result) reached.set(id, result);

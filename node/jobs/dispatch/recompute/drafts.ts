@@ -1,6 +1,7 @@
 /** Builds the log entries that submit repeats and switch jobs to stand-ins. No I/O. */
 import { createDraftEntry } from '../../../../protocol/account/entries.js';
 import type { DraftLogEntry } from '../../../../protocol/account/entry.js';
+import { buildKeptDrafts, findJobRun } from '../../../../protocol/account/intermediate-uses.js';
 import {
   type AccountView,
   type CollectionRecord,
@@ -61,9 +62,15 @@ export class RecomputeDrafts {
   /** Points a job at the content of other datasets. A collection is replaced by a hidden twin. */
   addSwitch(job: JobRecord, sources: ReadonlyMap<string, DatasetRecord>): void {
     const standIns = new Map<string, string>();
+    const run = findJobRun(this.view, job);
     for (const [id, source] of sources) {
       const input = this.view.get('dataset', id);
-      if (input) standIns.set(id, this.addStandIn(input, source));
+      if (input === undefined) continue;
+      const standIn = this.addStandIn(input, source);
+      standIns.set(id, standIn);
+      // The purge does not wait for a job outside the run, and the log's own rule sees no new copy or twin.
+      if (input.intermediateOf !== run && this.isNew(`kept/${standIn}`))
+        this.drafts.push(...buildKeptDrafts(this.view, standIn));
     }
     const switched = new Map<string, string>();
     for (const { kind, id } of Object.values(job.inputs).flat()) {

@@ -38,7 +38,7 @@ import {
   type RecomputeFailure,
   type SourceContext,
 } from './sources.js';
-import { RECOMPUTE_TASK, type RepeatSupervisor } from './supervisor.js';
+import { RECOMPUTE_TASK_NAME, type RepeatSupervisor } from './supervisor.js';
 
 /** A node that restarts is back by then. One that stays away is awaited for as long as the job ran, if that is longer. */
 export const RECOMPUTE_AFTER_MS_MIN = 30_000;
@@ -77,7 +77,7 @@ export class InputRecomputer {
   private readonly readers = new Map<string, Set<string>>();
   /** For each job, the input that has each of its files. */
   private readonly inputsByBlob = new WeakMap<JobRecord, Map<string, DatasetRecord>>();
-  private readonly context: SourceContext;
+  readonly context: SourceContext;
 
   constructor(
     private readonly deps: InputRecomputerDeps,
@@ -86,6 +86,7 @@ export class InputRecomputer {
     this.context = {
       hasBlob: (blob) => deps.blobs.has(blob),
       isUnfetchable: (blob) => this.unfetchable.has(blob) && !deps.blobs.has(blob),
+      isMissing: () => false,
       isRunning: (job) => deps.dispatcher.holds(job) || deps.keeper.get(job)?.phase === 'elsewhere',
       mayUseChance: (view, job) => {
         const { commandLine: code = '', digests } = job.outcome ?? {};
@@ -112,8 +113,12 @@ export class InputRecomputer {
   /** Returns the message for a reader whose input cannot be computed again. */
   async explain(view: AccountView, { reason, original }: Omit<RecomputeFailure, 'is'>): Promise<string> {
     if (original === undefined) return reason;
-    const tool = findJobTool(this.deps, view, original)?.name ?? original.tool;
-    return explainFailure((await this.deps.describeJob(view, original)) ?? `the tool "${tool}"`, reason);
+    return explainFailure(await this.nameJob(view, original), reason);
+  }
+
+  async nameJob(view: AccountView, job: JobRecord): Promise<string> {
+    const tool = findJobTool(this.deps, view, job)?.name ?? job.tool;
+    return (await this.deps.describeJob(view, job)) ?? `the tool "${tool}"`;
   }
 
   /** Fails a job whose input cannot be computed again. Naming the step takes a moment, so it is checked once more. */
@@ -177,7 +182,7 @@ export class InputRecomputer {
 
   /**
    * Tries to regain `blob`, a file of ordinary data that the job `reader` needs. Such a dataset may come back with its node,
-   * so only the same bytes can replace it. `signal` aborts when the file has come or is not needed.
+   * so only the same bytes can replace it, unless restorer.ts applies. `signal` aborts when the file has come or is not needed.
    */
   async regain(account: string, reader: string, blob: string, isLost: boolean, signal: AbortSignal): Promise<void> {
     const { log, clock } = this.deps;
@@ -259,7 +264,8 @@ export class InputRecomputer {
     });
   }
 
-  private async write(account: string, select: (view: AccountView) => ReaderWork[]): Promise<void> {
+  /** Returns the ids of the new repeats. */
+  async write(account: string, select: (view: AccountView) => ReaderWork[]): Promise<string[]> {
     const { clock, logger, supervisor } = this.deps;
     let jobs: string[] = [];
     await acceptHelperJobs(this.deps, account, (view) => {
@@ -276,13 +282,14 @@ export class InputRecomputer {
     });
     if (jobs.length > 0) logger.info({ account, jobs }, 'running jobs again, because no node provides their results');
     for (const job of jobs) supervisor.watch(job);
+    return jobs;
   }
 
   /** Runs `pass` again later if the account is being handed over, which may be cancelled. */
   repeatTask(account: string, pass: (signal: AbortSignal) => Promise<NextPass>, until?: AbortSignal): void {
     const { background, clock, keeper } = this.deps;
     const { retryMs } = this.options;
-    background.repeat(RECOMPUTE_TASK, {
+    background.repeat(RECOMPUTE_TASK_NAME, {
       clock,
       retryMs,
       details: { account },

@@ -12,7 +12,7 @@ import type { WaitingJobIndex } from '../../queue/waiters.js';
 import { listJobInputDatasets } from '../../rules/job-inputs.js';
 import { findOrigin, isUnfinished, UNNEEDED_REPEAT_REASON } from './sources.js';
 
-export const RECOMPUTE_TASK = 'computing an input again';
+export const RECOMPUTE_TASK_NAME = 'computing an input again';
 export const REPEAT_CHECK_INTERVAL_MS = 2000;
 /** Long enough for a node to install a tool, or for the node with an input to restart. */
 export const REPEAT_HINDERED_MS_MAX = 30 * 60_000;
@@ -41,6 +41,8 @@ interface WatchedRepeat {
 
 export class RepeatSupervisor {
   private readonly repeats = new Map<string, WatchedRepeat>();
+  /** The repeats that restore kept datasets, by account. */
+  private readonly restoring = new Map<string, ReadonlySet<string>>();
   private isRunning = false;
 
   constructor(private readonly deps: RepeatSupervisorDeps) {}
@@ -50,7 +52,7 @@ export class RepeatSupervisor {
     if (this.isRunning) return watched;
     this.isRunning = true;
     const { background, clock } = this.deps;
-    background.repeat(RECOMPUTE_TASK, {
+    background.repeat(RECOMPUTE_TASK_NAME, {
       clock,
       firstDelayMs: REPEAT_CHECK_INTERVAL_MS,
       pass: async () => {
@@ -66,6 +68,12 @@ export class RepeatSupervisor {
     for (const job of jobs) this.watch(job).runs.add(invocation);
   }
 
+  /** Replaces the account's earlier list. */
+  holdForOutputs(account: string, jobs: readonly string[]): void {
+    if (jobs.length > 0) this.restoring.set(account, new Set(jobs));
+    else this.restoring.delete(account);
+  }
+
   private async checkAll(): Promise<void> {
     const { keeper, log, clock, dispatcher } = this.deps;
     const slices = new EventLoopYielder('checking repeated jobs');
@@ -78,14 +86,15 @@ export class RepeatSupervisor {
       const view = await log.view(item.account);
       const job = view.get('job', id);
       if (job === undefined || !isUnfinished(job) || item.phase === 'ending') continue;
-      const isUnneeded = !this.isNeeded(view, job, watched);
+      const isRestoring = this.restoring.get(item.account)?.has(id) === true;
+      const isUnneeded = !isRestoring && !this.isNeeded(view, job, watched);
       if (isUnneeded && watched.wasUnneeded) unneeded.getOrInsert(item.account, []).push(id);
       watched.wasUnneeded = isUnneeded;
       const now = clock.monotonic();
-      // A job that waits for a paused repeat is paused too, which its owner is told. A step cannot be.
+      // A job that waits for a paused repeat is paused too, which its owner is told. A step or an output cannot be.
       const isStuck =
         item.phase === 'paused'
-          ? watched.runs.size > 0
+          ? watched.runs.size > 0 || isRestoring
           : item.phase === 'waiting' && item.isHindered && !awaitsRepeat(view, job);
       watched.hinderedSince = isStuck ? (watched.hinderedSince ?? now) : undefined;
       if (now - (watched.hinderedSince ?? now) < REPEAT_HINDERED_MS_MAX) continue;

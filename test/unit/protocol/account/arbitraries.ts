@@ -362,6 +362,10 @@ export const entryPayloadArbitraries: { [T in LogEntryType]: fc.Arbitrary<LogEnt
     plan: fc.record({ jobs: fc.nat(9), base: id(16) }),
   }),
   'invocation.repaired': fc.record({ id: id(16), repairs: fc.integer({ min: 1, max: 2 }) }),
+  'invocation.output_missing': fc.record({
+    id: id(16),
+    missingOutput: fc.option(dataset.map((one) => ({ dataset: one, step: 1, details: '', changes: 0, at: 1 }))),
+  }),
   'invocation.reviewed': fc.record({
     id: id(16),
     reviews: fc.dictionary(fc.constantFrom('1', '2'), fc.boolean()),

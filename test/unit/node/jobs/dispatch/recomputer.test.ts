@@ -131,13 +131,14 @@ describe('ordinary data', () => {
     const one = await made('one', [], { out: 'one\n' });
     const two = await made('two', [one.out], { out: 'two\n' });
     const reader = await submit('read', [two.out]);
+    // The arrival of a file ends the pass that asked for it, so the task must have resumed before a repeat finishes.
+    await vi.waitFor(() => expect([...faults.resumed]).toEqual([RECOMPUTE_TASK]), 20_000);
     const order = [await finishNext({ out: 'one\n' }), await finishNext({ out: 'two\n' }), await finishNext({})];
     expect(order).toEqual([deriveRepeatId(one.job, 0), deriveRepeatId(two.job, 0), reader.job]);
     expect((await job(reader.job)).inputs.input).toEqual([{ kind: 'dataset', id: two.out }]);
     expect(await fixture.ended(two.job)).toMatchObject({ attempt: 1, commandLine: 'two' });
     const twin = (await job(order[1] as string)).outputs.out ?? '';
     expect((await fixture.view()).get('dataset', twin)).toMatchObject({ purged: true, visible: false });
-    expect([...faults.resumed]).toEqual([RECOMPUTE_TASK]);
   });
 
   it('is never replaced by other bytes', async () => {
@@ -215,6 +216,16 @@ describe('an intermediate', () => {
     const reader = await submit('read', [one.out], KEPT);
     expect(await finishNext({})).toBe(reader.job);
     expect([await readBy(reader.job), listRepeats(await fixture.view(), one.job)]).toEqual([['one\n'], []]);
+  });
+
+  it('has a stand-in that is ordinary data if the job is outside its run', async () => {
+    const { fixture, append, submit, finishNext, job } = await setUp();
+    const one = await submit('one', [], INTERMEDIATE);
+    await finishNext({ out: 'one\n' });
+    await append(createDraftEntry('dataset.purged', { id: one.out }));
+    await submit('read', [one.out]);
+    const { inputs } = await job(await finishNext({}));
+    expect((await fixture.view()).get('dataset', inputs.input?.[0]?.id ?? '')?.kept).toBe(true);
   });
 
   it('comes from the same run as the other inputs from its job, although one of them is here', async () => {
