@@ -7,7 +7,7 @@ import { getIntermediateMarker } from '../../../protocol/account/intermediates.j
 import type { RecordGroupIndex, RecordGrouping } from '../../../protocol/account/record-groups.js';
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
 import { DATASETS_BY_ORIGINAL } from '../../data/datasets/input-search.js';
-import { listEarlierAttempts } from '../../data/provenance/attempts.js';
+import { findCurrentAttempt, listEarlierAttempts } from '../../data/provenance/attempts.js';
 import { OuterCollections, readStoredDataset } from '../../data/storage/stored-datasets.js';
 import { canRunAgain } from '../../jobs/dispatch/recompute/sources.js';
 import type { Toolbox } from '../../toolbox/tool.js';
@@ -15,11 +15,11 @@ import { findRoot, selectUnmarkedOutputs } from '../intermediates/kept-outputs.j
 import {
   flattenInvocations,
   getProducedOutputs,
-  iterateAllInvocationJobs,
   iteratePlannedJobs,
   type ResolvedWorkflowInvocation,
 } from '../invocations/progress.js';
 import { findStepTool } from '../invocations/step-tool.js';
+import { iterateEarlierJobs, listEarlierPlans } from '../revisions/earlier-plans.js';
 import { isGrantedToOthers, listMarkedItems } from './needed-items.js';
 
 /** The first use reads every job of the account once. */
@@ -28,7 +28,10 @@ const JOBS_BY_INPUT: RecordGrouping<'job'> = {
   keyOf: ({ inputs }) => Object.values(inputs).flatMap((items) => items.map(({ id }) => id)),
 };
 
-/** Returns the unpurged datasets in a run's unmarked outputs. It reads no job's record, beyond one for each step. */
+/**
+ * Returns the unpurged datasets in a run's unmarked outputs, also in those that a revision has superseded. It reads no
+ * job's record, beyond one for each plan of a step.
+ */
 export function* listUnmarkedDatasets(
   run: ResolvedWorkflowInvocation,
   toolbox: Pick<Toolbox, 'tool' | 'ofUser'>,
@@ -37,14 +40,16 @@ export function* listUnmarkedDatasets(
   const items: string[] = [];
   for (const one of flattenInvocations(run)) {
     for (const [step, { tool }] of one.definition.steps.entries()) {
-      yield;
-      const outputs = getProducedOutputs(one, step);
-      if (outputs === undefined) continue;
-      const names = [...outputs.keys()];
-      const intermediates = selectUnmarkedOutputs(one, step, names, tool && findStepTool(toolbox, view, tool));
-      for (const [name, value] of outputs)
-        if (value.kind !== 'value' && getIntermediateMarker({ intermediates }, name).intermediateOf)
-          items.push(value.id);
+      for (const plan of [one, ...listEarlierPlans(one, step)]) {
+        yield;
+        const outputs = getProducedOutputs(plan, step);
+        if (outputs === undefined) continue;
+        const names = [...outputs.keys()];
+        const intermediates = selectUnmarkedOutputs(one, step, names, tool && findStepTool(toolbox, view, tool));
+        for (const [name, value] of outputs)
+          if (value.kind !== 'value' && getIntermediateMarker({ intermediates }, name).intermediateOf)
+            items.push(value.id);
+      }
     }
   }
   const found = new Set<string>();
@@ -93,7 +98,7 @@ export function* selectUnusedOutputs(
   };
   const isUnused = (id: string) => {
     const around = outer.of(id);
-    // An earlier revision of the run has collections and copies of its own.
+    // A plan that a revision has interrupted has collections and copies of its own.
     if (!unmarked.has(id) && (around.length === 0 || !around.every(isMadeByJobs))) return false;
     if (marked.has(id) || valueSources.has(id) || isNeeded(id)) return false;
     if (around.some((one) => !one.isDiscarded && !isMadeByJobs(one))) return false;
@@ -113,19 +118,21 @@ export function* selectUnusedOutputs(
   return selected;
 }
 
-/** Returns the run's jobs with their failed attempts, and the datasets from which its steps have read parameters. */
+/** Returns the jobs of all the run's plans with their failed attempts, and the datasets that they read parameters from. */
 function* surveyJobs(run: ResolvedWorkflowInvocation) {
   const jobs = new Map<string, { isRepeatable: boolean }>();
   const valueSources = new Set<string>();
-  // Releases up to 0.6.0 did not link a failed job to its replacement or to its run.
-  for (const one of flattenInvocations(run))
-    for (const step of one.definition.steps.keys())
-      for (const { id } of iteratePlannedJobs(one, step)) yield void jobs.set(id, { isRepeatable: false });
-  for (const job of iterateAllInvocationJobs(run)) {
-    for (const { id } of listEarlierAttempts(run.view, job)) jobs.set(id, { isRepeatable: false });
+  const add = (planned: JobRecord) => {
+    const job = findCurrentAttempt(run.view, planned);
+    for (const { id } of listEarlierAttempts(run.view, job, planned)) jobs.set(id, { isRepeatable: false });
     jobs.set(job.id, { isRepeatable: canRunAgain(job) });
     for (const id of job.valuesFrom ?? []) valueSources.add(id);
-    yield;
+  };
+  for (const one of flattenInvocations(run)) {
+    for (const step of one.definition.steps.keys()) {
+      for (const job of iteratePlannedJobs(one, step)) yield add(job);
+      for (const { job } of iterateEarlierJobs(one, step)) yield add(job);
+    }
   }
   return { jobs, valueSources };
 }

@@ -74,6 +74,20 @@ it.each([{}, { keep_only_marked_outputs: true }])('frees the unmarked outputs of
   expect(await ada.list('intermediates')).toEqual([]);
 });
 
+it('frees the unmarked outputs that a change of samples has superseded, and keeps the marked ones', async () => {
+  const gate = vi.spyOn(ReleaseGate.prototype, 'require').mockResolvedValue();
+  onTestFinished(() => gate.mockRestore());
+  const { id, path, intermediates, collection } = await runStudy();
+  await ada.finishJobs(7);
+  await ada.remove(`invocations/${id}/samples`, {
+    samples: [ada.view.get('collection', collection)?.elements[0]?.identifier],
+  });
+  await eventually('the run is scheduled again', () => ada.view.get('invocation', id)?.ended);
+  expect(await ada.remove(path)).toMatchObject({ success_item_count: 2, total_free_bytes: 200 });
+  const purged = [...ada.view.list('dataset')].filter((dataset) => dataset.purged);
+  expect(purged.map((dataset) => dataset.id).sort()).toEqual(intermediates.toSorted());
+});
+
 it('leaves a freed file its grace period, also at a holder that applies the whole log at once', async () => {
   const blob = computeTextBlobId('a freed file');
   const [id, content] = [toHexEntityId(0x7000), singleFileContent(blob)];
