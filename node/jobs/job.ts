@@ -101,6 +101,8 @@ export interface JobSubmitOptions {
   waitsForPrograms?: boolean | undefined;
   /** Id of a failed job whose outputs are replaced by those of this request's single job. */
   replaces?: string | undefined;
+  /** The invocation of that job, which does not name it if a release up to 0.6.0 submitted it. */
+  replacedIn?: string | undefined;
   /**
    * Predetermined job ids, one per submission. Jobs that are already in the account log are skipped, so repeating the
    * call completes a submission that a crash interrupted.

@@ -9,6 +9,7 @@ import { type ErrorKind, isDomainError, sanitiseForDisplay } from '../../../prot
 import { submitToolRun, type ToolRunResult } from '../../jobs/submit/run-tool.js';
 import { findNewestTool } from '../../toolbox/parameters/former.js';
 import type { Tool } from '../../toolbox/tool.js';
+import { findJobInvocation } from '../../workflows/samples/job-run.js';
 import type { ApiDeps } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { requirePassableTool } from '../http/page-pass.js';
@@ -110,6 +111,7 @@ export async function runTool(
     usesJobCache: options.reuses === true || String(inputs.use_cached_job).toLowerCase() === 'true',
     isMailWanted: () => String(inputs.send_email_notification) === 'true',
     replacedJob: () => (failed === undefined || failed === null ? undefined : parseRequestInput(entityId, failed)),
+    findInvocation: (job) => findJobInvocation(caller.view, job),
   }).catch(async (error: unknown) => {
     if (isDomainError(error) && REJECTION_KINDS.has(error.kind)) await discardCopies();
     throw error;

@@ -18,7 +18,7 @@ import type { JobSubmission } from '../job.js';
 import { type JobAndOutputIds, type JobSubmissionLogDrafts, planSubmission } from './submission.js';
 
 /**
- * Plans a job that takes over a failed job's outputs.
+ * Plans a job that takes over a failed job's outputs. `replacedIn` is that job's invocation, if it names none.
  * @throws `jobs/not-replaceable`
  */
 export function planFailedJobReplacement(
@@ -28,6 +28,7 @@ export function planFailedJobReplacement(
   identity: JobAndOutputIds,
   hid: number,
   now: number,
+  replacedIn?: string,
 ): JobSubmissionLogDrafts {
   const named = before.get('job', replaced);
   // A user who reruns an earlier attempt means its place, which a later attempt that failed too now has.
@@ -46,7 +47,7 @@ export function planFailedJobReplacement(
   const hasOutputs = Object.keys({ ...failed.outputs, ...failed.outputCollections }).length > 0;
   // A job that takes over none of the outputs leaves the failure in the collections, and so replaces nothing.
   const takesPlace = hasOutputs ? ids.size > 0 : failed === latest;
-  const run = takesPlace ? before.get('invocation', failed.invocation ?? '') : undefined;
+  const run = takesPlace ? before.get('invocation', failed.invocation ?? replacedIn ?? '') : undefined;
   const runs = run ? listRepairedRuns(before, run) : [];
   const planned = planSubmission(
     {

@@ -46,6 +46,8 @@ export interface ToolRunRequest extends Pick<JobSubmitOptions, 'credentials'> {
   isMailWanted(): boolean;
   /** Reads the id of the failed job to replace. Called after planning, so that parameter errors are reported first. */
   replacedJob(): string | undefined;
+  /** Finds the workflow run in which that job has a place. */
+  findInvocation?(job: string): Promise<string | undefined>;
 }
 
 /**
@@ -109,6 +111,7 @@ export async function submitToolRun(
     : plan.submissions;
   const jobs = await deps.jobs.submit(caller.account, submissions, plan.implicit, {
     replaces,
+    replacedIn: replaces === undefined ? undefined : await request.findInvocation?.(replaces),
     request: request.id,
     credentials: request.credentials,
   });

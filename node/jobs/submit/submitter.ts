@@ -139,8 +139,9 @@ export class JobSubmitter {
     account: string,
     requested: JobSubmission[],
     implicit: ImplicitCollection[] = [],
-    { replaces, jobs, collections, drafts = [], request, waitsForPrograms, credentials }: JobSubmitOptions = {},
+    options: JobSubmitOptions = {},
   ): Promise<SubmittedJob[]> {
+    const { replaces, replacedIn, jobs, collections, drafts = [], request, waitsForPrograms, credentials } = options;
     const admitted = requested.map((one) => this.authorize(account, one));
     const before = await this.deps.log.view(account);
     if (hasControlledCopies(before)) {
@@ -203,7 +204,8 @@ export class JobSubmitter {
       known: submission.known,
       isWhole: jobs !== undefined,
       plan: (identity, hid, now, before) => {
-        if (replaces !== undefined) return planFailedJobReplacement(before, replaces, submission, identity, hid, now);
+        if (replaces !== undefined)
+          return planFailedJobReplacement(before, replaces, submission, identity, hid, now, replacedIn);
         const isFirst = index === 0;
         const outer = isFirst ? opening(hid, now) : around;
         const skipped = isFirst ? (outer?.hids ?? 0) : 0;
