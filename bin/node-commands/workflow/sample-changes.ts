@@ -34,9 +34,9 @@ export async function changeSamples(
   change: SampleChange & { reason: string | undefined },
   signal: AbortSignal,
 ): Promise<string[]> {
-  const send = (method: string, body: object, name?: string) => {
+  const send = (method: string, body: object) => {
     signal.throwIfAborted();
-    const path = `/api/invocations/${table.id}/samples${name === undefined ? '' : `/${encodeURIComponent(name)}`}`;
+    const path = `/api/invocations/${table.id}/samples`;
     return client.api(path, { method, json: { ...body, reason: change.reason }, timeoutMs: CHANGE_WAIT_MS });
   };
   if (table.state === 'cancelled') throw rejectChange('it was cancelled');
@@ -54,7 +54,7 @@ export async function changeSamples(
   if (change.files.input.length === 0) {
     if (!table.samples.some(({ name, state }) => name === sample && state === 'left_out'))
       throw rejectChange(`give the files with --input, such as --input "${table.inputs[0]?.label}=FOLDER"`);
-    await send('PUT', { inputs: {} }, sample);
+    await send('PUT', { name: sample });
     return [sample as string];
   }
   const { planned, names } = planSampleFiles(table, change.action, change.files, sample);

@@ -48,6 +48,7 @@ const oneSample = withFiles.extend({ rows: z.record(z.string(), row).default({})
 const severalSamples = withFiles.extend({ rows: z.record(z.string(), z.record(sampleName, row)).default({}) });
 const withNames = withReason.extend({ samples: z.array(sampleName).min(1).max(COLLECTION_ELEMENTS_MAX) });
 const named = z.object({ name: sampleName });
+const perhapsNamed = named.partial();
 
 /** A request in the form for several samples. */
 interface Change extends Partial<z.output<typeof severalSamples>> {
@@ -98,6 +99,15 @@ export const sampleChangeRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     return serializeInvocationDetails(deps.invocations.get(view, record.id), deps.jobs);
   };
 
+  const replaceOne = (request: FastifyRequest, name: string) => {
+    const { inputs, rows, reason } = parseRequestInput(oneSample, request.body ?? {});
+    return change(request, {
+      ...{ action: 'replace', samples: [name], reason },
+      inputs: mapValues(inputs, (files) => ({ elements: { [name]: files } })),
+      rows: mapValues(rows, (cells) => ({ [name]: cells })),
+    });
+  };
+
   const all = '/api/invocations/:invocation/samples';
   const options = rules({ readsTables: true, ids: { name: null } });
 
@@ -105,9 +115,12 @@ export const sampleChangeRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     change(request, { action: 'add', ...parseRequestInput(severalSamples, request.body) }),
   );
 
-  app.put(all, options, (request) =>
-    change(request, { action: 'replace', ...parseRequestInput(severalSamples, request.body) }),
-  );
+  app.put(all, options, (request) => {
+    // Clients and proxies remove the names "." and ".." from a path, even if they are encoded.
+    const { name } = parseRequestInput(perhapsNamed, request.body);
+    if (name !== undefined) return replaceOne(request, name);
+    return change(request, { action: 'replace', ...parseRequestInput(severalSamples, request.body) });
+  });
 
   app.delete(all, options, async (request) => {
     // A stranger is refused before the body is judged.
@@ -115,15 +128,7 @@ export const sampleChangeRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     return change(request, { action: 'leave_out', ...parseRequestInput(withNames, request.body) });
   });
 
-  app.put(`${all}/:name`, options, (request) => {
-    const { name } = parseRequestInput(named, request.params);
-    const { inputs, rows, reason } = parseRequestInput(oneSample, request.body ?? {});
-    return change(request, {
-      ...{ action: 'replace', samples: [name], reason },
-      inputs: mapValues(inputs, (files) => ({ elements: { [name]: files } })),
-      rows: mapValues(rows, (cells) => ({ [name]: cells })),
-    });
-  });
+  app.put(`${all}/:name`, options, (request) => replaceOne(request, parseRequestInput(named, request.params).name));
 
   app.delete(`${all}/:name`, options, (request) => {
     const { name } = parseRequestInput(named, request.params);

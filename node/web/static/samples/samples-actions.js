@@ -175,8 +175,8 @@ export const ReplaceDialog = {
       const { name, left_out: leftOut } = this.sample;
       const inputs = mapByStep(this.choices, toFiles);
       if (!leftOut && Object.keys(inputs).length === 0) throw new Error('Choose at least one new file.');
-      const body = { inputs, reason: this.reason || undefined };
-      await request(`${getSamplesPath(this.table.id)}/${encodeURIComponent(name)}`, { method: 'PUT', body });
+      const body = { name, inputs, reason: this.reason || undefined };
+      await request(getSamplesPath(this.table.id), { method: 'PUT', body });
       return leftOut ? `${name} is part of the run again.` : `The files of ${name} were replaced.`;
     },
   },

@@ -1,4 +1,4 @@
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import { createDatatypes } from '../../../../node/formats/datatypes/datatype-registry.js';
 import { GATED_RELEASE } from '../../../../protocol/wire/versions.js';
 import { createCollectionToolbox, removeCollectionTools } from '../../../fixtures/node/api/collection-tools.js';
@@ -90,6 +90,42 @@ it('adds, replaces, leaves out and takes back samples', async () => {
   ]);
   expect((await ada.get(`/api/jobs?invocation_id=${run}`)).body).toHaveLength(2);
   expect((await ada.get(`/api/jobs?history_id=${history}&tool_id=double`)).body).toHaveLength(5);
+});
+
+it('takes the name of one sample in the body, because a path cannot have every name', async () => {
+  await openGate();
+  const names = ['.', '..', 'a/b', '50%2F', 'why?', '#1', '__proto__'];
+  const { path, history, finish } = await startRun(['liver', ...names]);
+  await ada.delete(`${path}/samples`, { samples: ['.', '..'] });
+  const file = await upload(ada, history);
+  for (const name of names)
+    await ada.put(`${path}/samples`, { name, ...(name !== '.' && { inputs: { reads: file } }) });
+  expect(await finish()).toEqual(['liver', ...names]);
+  const changes: { samples: string[] }[] = JSON.parse((await ada.get(path)).text).sample_changes;
+  expect(changes.slice(1).flatMap(({ samples }) => samples)).toEqual(names);
+});
+
+it('finds the run of a repaired job that names none, as those of 0.6.0 do not', async () => {
+  const submit = api.jobs.submit.bind(api.jobs);
+  const spy = vi.spyOn(api.jobs, 'submit').mockImplementation((account, submissions, ...rest) =>
+    submit(
+      account,
+      submissions.map(({ invocation: _, ...one }) => one),
+      ...rest,
+    ),
+  );
+  onTestFinished(() => spy.mockRestore());
+  const { run, history, view } = await startRun(['liver', 'lung']);
+  const one = await upload(ada, history);
+  const rerun = async (job: string | undefined) => {
+    const inputs = { one, rerun_remap_job_id: job };
+    return (await ada.post('/api/tools', { history_id: history, tool_id: 'double', inputs })).body.jobs[0].id;
+  };
+  const last = [...view.list('job')].findLast((job) => job.history === history && job.tool === 'double');
+  const outside = await rerun(last?.id);
+  expect([last?.invocation, spy.mock.lastCall?.[3]?.replacedIn]).toEqual([undefined, run]);
+  await rerun(outside);
+  expect(spy.mock.lastCall?.[3]).toMatchObject({ replaces: outside, replacedIn: undefined });
 });
 
 it('refuses files that the user may not read or that do not fit, and any change by a reader', async () => {
