@@ -10,6 +10,7 @@ import {
   type AccountView,
   type DatasetRecord,
   getDatasetContent,
+  getOriginalDatasetContent,
   type JobRecord,
 } from '../../../protocol/account/records.js';
 import { canonicalJson } from '../../../protocol/log/canonical.js';
@@ -19,10 +20,12 @@ import { JSON_VALUE_DATATYPE } from '../../data/datasets/value-content.js';
 import { findCurrentAttempt, hasFailed } from '../../data/provenance/attempts.js';
 import { mapDataReferences } from '../../data/provenance/job-references.js';
 import { getSubmittedJob } from '../../data/provenance/recomputed.js';
+import { COPIED_FROM_CHAIN_LENGTH_MAX } from '../../data/sharing/restrictions.js';
 import { findCollectionOperation } from '../../jobs/collection-ops/operations.js';
 import type { JobSubmission } from '../../jobs/job.js';
 import { listJobInputDatasets } from '../../jobs/rules/job-inputs.js';
 import type { EarlierJob } from './earlier-plans.js';
+import type { GivenFiles } from './given-files.js';
 import { isOutdatedOperation } from './outdated-steps.js';
 import { getOwnTags, isSuperseded, listJobOutputs, SUPERSEDED_JOB_REASON } from './superseded.js';
 
@@ -34,11 +37,12 @@ type JobRequest = Pick<JobRecord, 'tool' | 'toolVersion' | 'params' | 'inputs'>;
  */
 export function* planAdoption(
   view: AccountView,
+  given: GivenFiles,
   earlier: Iterable<EarlierJob>,
   planned: readonly JobSubmission[],
   base: string,
 ): Generator<void, JobStretch[]> {
-  const keys = new JobKeys(view);
+  const keys = new JobKeys(view, given);
   const candidates = new Map<string, EarlierJob[]>();
   for (const one of earlier) {
     const { job } = one;
@@ -82,7 +86,10 @@ function isAdoptable(view: AccountView, job: JobRecord): boolean {
 class JobKeys {
   private readonly items = new Map<string, string>();
 
-  constructor(private readonly view: AccountView) {}
+  constructor(
+    private readonly view: AccountView,
+    private readonly given: GivenFiles,
+  ) {}
 
   of({ tool, toolVersion, params, inputs }: JobRequest, outputs: string[], isSkipped: boolean): string {
     // The id of a collection's element depends on its position. `inputs` has what such an id stands for.
@@ -109,18 +116,34 @@ class JobKeys {
   private ofDataset(dataset: DatasetRecord): string {
     const { view } = this;
     const content = getDatasetContent(view, dataset);
-    const original = view.get('dataset', dataset.firstOriginal ?? dataset.copiedFrom ?? '') ?? dataset;
+    const original = this.findOriginal(dataset);
     const maker = view.get('job', original.job ?? '');
     // The single output of an operation and the null output of a skipped pick name no original.
     const isAnonymous = maker
       ? findCollectionOperation(maker.tool) !== undefined
       : dataset.extension === JSON_VALUE_DATATYPE;
     const file = getPrimaryFile(content)?.id ?? null;
+    const describe = () => [
+      content?.files.map(({ path, blob }) => [path, blob]) ?? [],
+      // These are the element's metadata as the operation saw them, whatever was edited afterwards.
+      getOriginalDatasetContent(original, (job) => view.get('job', job)?.outcome)?.metadata ?? null,
+    ];
     return digest([
-      isAnonymous && file !== null ? (content?.files.map(({ path, blob }) => [path, blob]) ?? []) : original.id,
+      isAnonymous && file !== null && !this.given.has(original.id) ? describe() : original.id,
       [file, content?.state ?? null, resolveDatasetExtension(dataset.extension, content)],
       [dataset.name, dataset.genomeBuild ?? '?', getOwnTags(dataset).toSorted()],
     ]);
+  }
+
+  /** A copy that the user has given to the run is a file of its own, because it may correct its original. */
+  private findOriginal(dataset: DatasetRecord): DatasetRecord {
+    let original = dataset;
+    for (let length = 0; length < COPIED_FROM_CHAIN_LENGTH_MAX; length++) {
+      const source = this.view.get('dataset', original.copiedFrom ?? '');
+      if (source === undefined || this.given.has(original.id)) break;
+      original = source;
+    }
+    return original;
   }
 }
 

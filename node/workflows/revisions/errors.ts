@@ -37,6 +37,11 @@ export const sampleErrors = defineErrors('samples', {
     say: 'The samples were not changed: {reason}.',
     mend: 'Give files of the same kind as those of the other samples, for each input that has samples.',
   },
+  misaligned: {
+    kind: 'bad-request',
+    say: 'The samples were not changed, because a step could then match "{name}" of the input "{input}" with "{otherName}" of "{otherInput}" by their position.',
+    mend: "Leave out, take back or add a sample's elements of both inputs in one request, and give several new ones as collections. If the inputs are unrelated, first let the run reach the step that reads both.",
+  },
   'bad-file': {
     kind: 'bad-request',
     say: 'The dataset "{name}" cannot be a file of the sample "{sample}", because {reason}.',

@@ -21,7 +21,8 @@ import { checkSheetColumns } from '../invocations/input-rules.js';
 import type { ResolvedWorkflowInvocation } from '../invocations/progress.js';
 import type { SampleInput } from '../samples/run-samples.js';
 import { sampleErrors } from './errors.js';
-import type { ListedSample, SampleLists } from './sample-lists.js';
+import { GivenFiles } from './given-files.js';
+import { type ListedSample, listFiles, type SampleLists } from './sample-lists.js';
 import { getOwnTags } from './superseded.js';
 
 /** Whether a datatype is one of some formats, or a subtype of one. */
@@ -33,12 +34,14 @@ const COMPRESSION_SUFFIX = /\.(?:gz|bz2)$/;
 
 export class RevisedInputBuilder {
   private hid: number;
+  private readonly given: GivenFiles;
 
   constructor(
     private readonly run: ResolvedWorkflowInvocation,
     private readonly revision: { id: string; now: number; accepts: DatatypeCheck },
   ) {
     this.hid = run.view.nextHid(run.record.history);
+    this.given = new GivenFiles(run.view, run.record);
   }
 
   /**
@@ -123,7 +126,10 @@ export class RevisedInputBuilder {
     return resolveDatasetExtension(dataset.extension, getDatasetContent(this.run.view, dataset));
   }
 
-  /** Returns the dataset for the collection. As at the start of a run, one from another history is copied. */
+  /**
+   * Returns the dataset for the collection. As at the start of a run, one from another history is copied. So is one that
+   * was edited while the run had it, so that the jobs which have read it are not adopted.
+   */
   private admit(file: string, sample: string, formats: readonly string[], drafts: DraftLogEntry[]): string {
     const { view, record } = this.run;
     const dataset = view.get('dataset', file);
@@ -142,7 +148,7 @@ export class RevisedInputBuilder {
       const reason = `its datatype is ${datatype}, and this input has ${formats.slice(0, 5).join(' or ')}`;
       throw reject(reason, 'Choose another dataset, or correct its datatype.');
     }
-    if (dataset.history === record.history) return file;
+    if (dataset.history === record.history && !this.given.isEdited(file)) return file;
     const id = deriveEntityId(this.revision.id, `copy/${this.hid}/${file}`);
     const derivation = { kind: 'collection-copy', user: view.account, defaults: undefined } as const;
     const to = { id, history: record.history, hid: this.hid++, at: this.revision.now, sharesJob: true, derivation };
@@ -158,10 +164,6 @@ export class RevisedInputBuilder {
     if (formats.length === 0 || formats.includes(datatype) || formats.includes('auto')) return true;
     return this.revision.accepts(formats.map(plain), plain(datatype));
   }
-}
-
-function listFiles(element: ResolvedCollectionElement): string[] {
-  return 'dataset' in element ? [element.dataset] : element.elements.flatMap(listFiles);
 }
 
 function toTreeElement(

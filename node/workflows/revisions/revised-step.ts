@@ -33,6 +33,7 @@ import {
 import type { WorkflowStepInputsByPath } from '../invocations/step-readiness.js';
 import { planAdoption } from './adoption.js';
 import { iterateEarlierJobs, listEarlierPlans } from './earlier-plans.js';
+import { GivenFiles } from './given-files.js';
 import {
   buildAdoptedOutputDrafts,
   buildSupersededDrafts,
@@ -72,10 +73,11 @@ export async function adoptEarlierJobs(
   const { step, base, submissions, implicit } = planned;
   const slices = new EventLoopYielder('planning a revised step');
   const begun = getRevisedPlan(record, step);
+  const given = new GivenFiles(view, findRootInvocation(view, record));
   // The collections of a partly submitted plan already name its jobs.
   const stretches =
     (begun?.base === base ? begun.stretches : undefined) ??
-    (await slices.run(planAdoption(view, iterateEarlierJobs(invocation, step), submissions, base)));
+    (await slices.run(planAdoption(view, given, iterateEarlierJobs(invocation, step), submissions, base)));
   const ids = expandJobStretches(stretches, step);
   const adopted = ids.map((id, position) => {
     const job = id === deriveStepJobId(base, step, position) ? undefined : view.get('job', id);

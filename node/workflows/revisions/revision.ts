@@ -22,6 +22,8 @@ import {
 } from '../invocations/progress.js';
 import { listRunSamples, listSampleInputs, type SampleInput } from '../samples/run-samples.js';
 import { sampleErrors } from './errors.js';
+import { GivenFiles } from './given-files.js';
+import { assertListsAligned } from './list-alignment.js';
 import { type DatatypeCheck, RevisedInputBuilder } from './revised-inputs.js';
 import { listLeftOutSamples, listRevisionCauses, REVISIONS_PER_RUN_MAX } from './sample-changes.js';
 import {
@@ -100,19 +102,33 @@ function isImported(record: InvocationRecord): boolean {
 function changeLists(
   run: ResolvedWorkflowInvocation,
   inputs: readonly SampleInput[],
+  request: Pick<SampleChangeRequest, 'action' | 'names' | 'files'>,
+): ChangedSampleLists {
+  const current = readSampleLists(run.view, inputs);
+  const changed = applyChange(run, inputs, current, request);
+  const added = request.action === 'add' ? request.files : new Map();
+  assertListsAligned(run, { lists: changed.lists, current, added });
+  return changed;
+}
+
+function applyChange(
+  run: ResolvedWorkflowInvocation,
+  inputs: readonly SampleInput[],
+  current: SampleLists,
   { action, names, files }: Pick<SampleChangeRequest, 'action' | 'names' | 'files'>,
 ): ChangedSampleLists {
   const { view, record } = run;
-  const current = readSampleLists(view, inputs);
   if (action === 'leave_out') return leaveOutSamples(inputs, current, names);
   const leftOut = new Set(listLeftOutSamples(record).map(({ name }) => name));
   const named = new Set([...names, ...[...files.values()].flat().map(({ element }) => element.identifier)]);
   const [unknown] = new Set(names).difference(leftOut).difference(listNames(current));
   if (unknown !== undefined) throw sampleErrors('unknown', { name: unknown, where: '' });
+  const given = new GivenFiles(view, record);
+  const former = readFormerSamples(run, inputs, named.intersection(leftOut));
   const changed =
     action === 'add'
       ? addSamples(view, inputs, current, files)
-      : replaceSamples(view, inputs, current, files, readFormerSamples(run, inputs, named.intersection(leftOut)));
+      : replaceSamples(view, inputs, current, files, former, (dataset) => given.isEdited(dataset));
   if (changed.names.some((name) => leftOut.has(name))) restoreOrder(run, inputs, changed.lists);
   return changed;
 }

@@ -122,6 +122,7 @@ export function addSamples(
 
 /**
  * Replaces files of samples. `former` has the left-out samples to take back, which keep the files that are not given.
+ * The same files are a change if one `isEdited`.
  * @throws `samples/unknown`, `samples/unchanged`, `datasets/bad-collection`
  */
 export function replaceSamples(
@@ -130,6 +131,7 @@ export function replaceSamples(
   current: SampleLists,
   given: ReadonlyMap<number, readonly GivenSample[]>,
   former: SampleLists,
+  isEdited: (dataset: string) => boolean,
 ): ChangedSampleLists {
   const lists: SampleLists = new Map();
   const changed = listNames(former);
@@ -146,7 +148,8 @@ export function replaceSamples(
       const files = checkStructure(view, input, completePair(before.element, expand(view, element)));
       const after = { name: before.name, element: files, row: row ?? before.row };
       named.add(before.name);
-      if (JSON.stringify([after.element, after.row]) === JSON.stringify([before.element, before.row])) continue;
+      const isSame = JSON.stringify([after.element, after.row]) === JSON.stringify([before.element, before.row]);
+      if (isSame && !listFiles(files).some(isEdited)) continue;
       all[position] = { ...after, isGiven: true };
       changed.add(before.name);
     }
@@ -159,6 +162,10 @@ export function replaceSamples(
 
 export function listNames(lists: SampleLists): Set<string> {
   return new Set([...lists.values()].flatMap((all) => all.map(({ name }) => name)));
+}
+
+export function listFiles(element: ResolvedCollectionElement): string[] {
+  return 'dataset' in element ? [element.dataset] : element.elements.flatMap(listFiles);
 }
 
 function hasSameIdentifiers({ collection: a }: SampleInput, { collection: b }: SampleInput): boolean {

@@ -34,16 +34,23 @@ export interface RunSample {
   elements: (CollectionRecord['elements'][number] & { step: number; position: number })[];
 }
 
+/** Lists the inputs that are lists, whether or not they have samples. */
+export function listInputLists({ view, record, definition }: ResolvedWorkflowInvocation): SampleInput[] {
+  return definition.steps.flatMap(({ label }, step) => {
+    const given = record.inputs[step];
+    const collection = given?.kind === 'collection' ? view.get('collection', given.id) : undefined;
+    const isList = collection && sampleSheetToListType(collection.collectionType).split(':')[0] === 'list';
+    return isList ? { step, label: label ?? String(step + 1), collection, namedBy: step } : [];
+  });
+}
+
 /** Reads at most one job of each step. */
 export function listSampleInputs(run: ResolvedWorkflowInvocation): SampleInput[] {
   // The steps of a new revision have no jobs yet that would show how they read the lists.
   const known = run.record.causes?.[run.record.revision?.id ?? '']?.namedBy;
-  const lists = run.definition.steps.flatMap(({ label }, step): SampleInput[] => {
-    const namedBy = known ? known[step] : step;
-    const given = run.record.inputs[step];
-    const collection = given?.kind === 'collection' ? run.view.get('collection', given.id) : undefined;
-    const isList = collection && sampleSheetToListType(collection.collectionType).split(':')[0] === 'list';
-    return isList && namedBy !== undefined ? [{ step, label: label ?? String(step + 1), collection, namedBy }] : [];
+  const lists = listInputLists(run).flatMap((list) => {
+    const namedBy = known ? known[list.step] : list.step;
+    return namedBy === undefined ? [] : { ...list, namedBy };
   });
   if (lists.length < 2) return lists;
   const { split, matched } = traceLists(run, lists);
@@ -102,7 +109,7 @@ function traceLists(run: ResolvedWorkflowInvocation, lists: readonly SampleInput
   return { split, matched };
 }
 
-function readsWhole(job: JobRecord, path: string, { id, elements }: CollectionRecord): boolean {
+export function readsWhole(job: JobRecord, path: string, { id, elements }: CollectionRecord): boolean {
   const read = new Set(getSubmittedJob(job).inputs[path]?.map((input) => input.id));
   return read.has(id) || (elements.length > 1 && elements.every((element) => read.has(element.id)));
 }

@@ -30,7 +30,7 @@ export function listRunSteps(run: ResolvedWorkflowInvocation): RunStep[] {
 }
 
 /** Whether a tool step was planned with a job for each element of a collection. */
-export function isMappedStep({ invocation, index }: RunStep): boolean {
+export function isMappedStep({ invocation, index }: Pick<RunStep, 'invocation' | 'index'>): boolean {
   const { jobs = 1, implicit = [] } = (invocation && getStepProgress(invocation.record, index)) ?? {};
   return jobs !== 1 || implicit.length > 0;
 }

@@ -1,4 +1,5 @@
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import type { NewCollectionElement } from '../../../../../node/data/collections/new-collection.js';
 import { getProducingJobIds } from '../../../../../node/data/collections/traversal.js';
 import { buildBulkHistoryItemLogEntries } from '../../../../../node/data/datasets/bulk.js';
 import { findCurrentAttempt, listEarlierAttempts } from '../../../../../node/data/provenance/attempts.js';
@@ -124,6 +125,22 @@ describe('a repaired run', () => {
     expect(study.results(id)).toEqual([
       '[S1=double:S1(double:S1(one)) S2=double:S2(double(two)) S3=double:S3(double:S3(three)) S4=double:S4(double(four))]',
     ]);
+  });
+
+  it('continues if it had failed for a job that names no run, as those of 0.6.0 do not', async () => {
+    const { jobs } = study.fixture;
+    const submit = jobs.submit.bind(jobs);
+    jobs.submit = (account, all, ...rest) =>
+      submit(
+        account,
+        all.map(({ invocation: _, ...one }) => one),
+        ...rest,
+      );
+    const id = await runSettled(WAITING, [['list', { S1: 'bad' }]]);
+    expect([findFailed(id).invocation, study.get(id).record.ended?.state]).toEqual([undefined, 'failed']);
+    await study.repair(findFailed(id).id, 'one', id);
+    await study.settle(id);
+    expect(study.results(id)).toEqual(['[S1=double:S1(double(one))]']);
   });
 
   it('resumes the jobs that read the copies of a collection operation', async () => {
@@ -346,6 +363,88 @@ describe('a change of samples', () => {
     await study.open();
     await study.settle(id);
     expect(study.results(id)[0]).toBe('[B_1=both(B1 B2) C_1=both(C1 new) D_1=both(D1 D2)]');
+  });
+
+  it.each([
+    ['is planned later', buildWorkflowStep('pause', { connections: buildStepConnections({ input: [1, 'output'] }) })],
+    ['follows a collection operation', buildToolStep('__FILTER_FAILED_DATASETS__', { input: [1, 'output'] })],
+  ])('does not shift one list against another if the step that matches them %s', async (_, between) => {
+    const both = buildToolStep('both', { left: [0, 'output'], right: [2, 'output'] }, marking('out'));
+    const id = await study.run(buildTestWorkflow(listInput(), listInput(), between, both), [
+      ['list', { A_1: 'A1', B_1: 'B1', C_1: 'C1' }],
+      ['list', { A_2: 'A2', B_2: 'B2', C_2: 'C2' }],
+    ]);
+    if (between.type === 'tool') await study.settle(id);
+    const mixed = (one: string, other: string) => new RegExp(`match "${one}" .* with "${other}"`);
+    await expect(study.change(id, 'leave_out', ['A_1', 'B_2'])).rejects.toThrow(mixed('B_1', 'A_2'));
+    await study.change(id, 'leave_out', ['A_1']);
+    await expect(study.change(id, 'leave_out', ['B_2'])).rejects.toThrow(mixed('B_1', 'A_2'));
+    await expect(study.change(id, 'add', [], { D_1: 'D1' })).rejects.toThrow(mixed('B_1', 'A_2'));
+    await study.change(id, 'leave_out', ['A_2']);
+    await expect(study.change(id, 'add', [], { D: 'D1', E: 'E1' }, { E: 'E2', D: 'D2' })).rejects.toThrow(
+      mixed('D', 'E'),
+    );
+    await study.change(id, 'add', [], { D_1: 'D1' }, { D_2: 'D2' });
+    if (between.type === 'pause') await study.engine.invocations.review(ANNA_ACCOUNT_ID, id, 2, true);
+    await study.settle(id);
+    expect(study.results(id)).toEqual(['[B_1=both(B1 B2) C_1=both(C1 C2) D_1=both(D1 D2)]']);
+  });
+
+  describe('after an edit of the metadata of its files', () => {
+    const edit = (id: string) => append([{ type: 'dataset.updated', payload: { id, metadata: { chromCol: 2 } } }]);
+    const findFile = (text: string) =>
+      [...study.view.list('dataset')].find((one) => !one.job && !one.copiedFrom && study.read(one.id) === text)?.id ??
+      '';
+    const replace = (id: string, element: NewCollectionElement) =>
+      study.request(id, { action: 'replace', names: [], files: new Map([[0, [{ element }]]]) });
+    /** Returns the jobs that a change has run. */
+    const listRun = async (id: string, change: () => Promise<void>) => {
+      const before = study.executor.described.length;
+      await change();
+      await study.settle(id);
+      return study.executor.described.slice(before).map((text) => text.split('(')[0]);
+    };
+    const REDONE = ['double:S1', 'double:S1', 'gather'];
+
+    it('runs a sample again, and only once, if the user gives it the same dataset, a copy, or takes it back', async () => {
+      const id = await runSettled(CHAIN, [['list', GOOD]]);
+      const [dataset, other] = [findFile('one'), findFile('two')];
+      await expect(replace(id, { identifier: 'S1', dataset })).rejects.toThrow('already has these files');
+      await Promise.all([edit(dataset), edit(other)]);
+      expect(await listRun(id, () => replace(id, { identifier: 'S1', dataset }))).toEqual(REDONE);
+      const copy = await study.addDataset('one', { copiedFrom: dataset });
+      await edit(copy);
+      expect(await listRun(id, () => replace(id, { identifier: 'S1', dataset: copy }))).toEqual(REDONE);
+      await study.change(id, 'leave_out', ['S1']);
+      await study.settle(id);
+      expect(await listRun(id, () => study.change(id, 'replace', ['S1']))).toEqual([]);
+      await study.change(id, 'leave_out', ['S1']);
+      await study.settle(id);
+      await edit(copy);
+      expect(await listRun(id, () => study.change(id, 'replace', ['S1']))).toEqual(REDONE);
+    });
+
+    it('runs the steps again that read the file from a collection operation', async () => {
+      const workflow = buildTestWorkflow(
+        listInput('list:paired'),
+        buildToolStep('__UNZIP_COLLECTION__', { input: [0, 'output'] }),
+        buildToolStep('__FLATTEN__', { input: [0, 'output'] }),
+        buildToolStep('double', { one: [2, 'output'] }),
+        // The pause lets the operation finish, so that its output is compared by its content.
+        buildWorkflowStep('pause', { connections: buildStepConnections({ input: [1, 'reverse'] }) }),
+        buildToolStep('double', { one: [4, 'output'] }),
+      );
+      const id = await study.run(workflow, [['list:paired', { S1: { forward: 'a', reverse: 'b' } }]]);
+      const resume = async () => {
+        await study.fixture.until(() => study.listJobs(id).filter(({ outcome }) => outcome).length === 4 || undefined);
+        await study.engine.invocations.review(ANNA_ACCOUNT_ID, id, 4, true);
+      };
+      await listRun(id, resume);
+      const dataset = findFile('b');
+      await edit(dataset);
+      const element = { identifier: 'S1', elements: [{ identifier: 'reverse', dataset }] };
+      expect(await listRun(id, () => replace(id, element).then(resume))).toEqual(['double:S1_reverse', 'double:S1']);
+    });
   });
 
   it('replaces one side of a pair, and the purge of a superseded collection spares the current results', async () => {
