@@ -89,6 +89,6 @@ export function describeRanSoftware(software: RanSoftware | undefined): string {
     return `${name} ${version === UNKNOWN_VERSION ? 'of unknown version' : version}${place ? ` (${place})` : ''}`;
   });
   const subject = named.join(', ') || (image ? 'the programs' : reported ? 'programs' : 'programs of unknown version');
-  const versions = reported ? `, whose version command printed "${reported}"` : '';
+  const versions = reported ? `${subject === 'programs' ? '' : ','} whose version command printed "${reported}"` : '';
   return `${subject}${image ? ` in the image ${image}` : ''}${versions}`;
 }

@@ -25,7 +25,7 @@ it.each([
     { programs: [{ name: 'Map', by: 'container', source: 'lab/all:2', exact: true }] },
     'the programs in the image lab/all:2',
   ],
-  [{ toolVersion: 'bwa 1\n\u001b built' }, 'programs, whose version command printed "bwa 1 built"'],
+  [{ toolVersion: 'bwa 1\n\u001b built' }, 'programs whose version command printed "bwa 1 built"'],
 ])('describes %j as %s, also after an export and import', (outcome, text) => {
   const software = read(outcome);
   expect(describeRanSoftware(software)).toBe(text);
