@@ -70,7 +70,7 @@ export function decideReclaim(facts: ReclaimFacts, context: ReclaimContext): Del
   const verdict = remote?.verdict;
   if (verdict?.may === 'stay' && verdict.because === 'needed') return undefined;
   const lastUse = Math.max(keptAt, facts.endedAt ?? 0, remote?.endedAt ?? 0);
-  const graceEnd = facts.intermediateUntil ?? lastUse + context.graceMs;
+  const graceEnd = lastUse + context.graceMs;
   const purgedAt = findPurgeTime(facts, context.now);
   const isPurged = purgedAt !== undefined && keptAt < purgedAt;
   if (!isPurged && context.now < graceEnd)
@@ -82,7 +82,7 @@ export function decideReclaim(facts: ReclaimFacts, context: ReclaimContext): Del
     if (verdict.because !== 'reports') return { cause: 'job' };
     return { cause: 'reports', until: lastUse + DATASET_COPY_AFTER_PURGE_MS_MAX, members: verdict.of };
   }
-  return isPurged ? { cause: 'grace-period', until: graceEnd } : { cause: 'next-sweep' };
+  return isPurged ? { cause: 'grace-period', until: facts.intermediateUntil ?? graceEnd } : { cause: 'next-sweep' };
 }
 
 /**
