@@ -60,14 +60,15 @@ export function createIntermediateServices(core: NodeCore, deps: IntermediateSer
     new IntermediatePurger({ log, leases, listAwaitingCopies, clock, logger }),
   );
   const { missingFiles, jobs } = deps;
-  const isCutOff = () =>
-    isMember() && !neighbours.now.fileHolders?.list().some((one) => one.isRepository && one.isReachable);
+  // On a standalone node, a missing file is on a disk that is away or in a backup, and did not die with a former home.
+  const isConnected = () => neighbours.now.fileHolders?.list().some((one) => one.isRepository && one.isReachable);
   const missingOutputs = lifecycle.add(
     'missing outputs',
     new MissingOutputWatcher({
       log,
       isWatched: (account) => purger.isWatching(account),
-      listMissing: () => (isCutOff() ? [] : missingFiles.listFiles()),
+      hasIntermediates: (run) => purger.hasIntermediates(run),
+      listMissing: () => (isMember() && isConnected() ? missingFiles.listFiles() : []),
       selectMissing: async (some) => {
         const absent = some.filter((blob) => !blobs.has(blob));
         const held = await missingFiles.findHeld(absent);

@@ -13,6 +13,7 @@ import { BackgroundTasks, type LifecycleService } from '../../../protocol/runtim
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { clipText } from '../../data/datasets/outcome-size.js';
 import type { MissingOutput, OutputRestorer, RestorationReport } from '../../jobs/dispatch/recompute/restorer.js';
+import { findOrigin } from '../../jobs/dispatch/recompute/sources.js';
 import { RECOMPUTE_TASK_NAME } from '../../jobs/dispatch/recompute/supervisor.js';
 import {
   getSubworkflowInvocation,
@@ -35,6 +36,7 @@ export interface MissingOutputWatcherDeps {
   log: Pick<AccountLog, 'append' | 'view' | 'onApplied' | 'listedFor'>;
   /** Whether this node is the account's regular home, and the account has runs with intermediates. */
   isWatched: (account: string) => boolean;
+  hasIntermediates: (run: string) => Promise<boolean>;
   /** Lists the files that no responding holder has. Empty while this node itself may be the one that is cut off. */
   listMissing: () => Iterable<MissingFile>;
   /** Returns those of the blobs that neither this node nor a responding holder has. */
@@ -87,8 +89,11 @@ export class MissingOutputWatcher implements LifecycleService {
     const { log, isWatched, listMissing, restore, release, clock } = this.deps;
     const byAccount = new Map<string, Map<string, MissingOutput>>();
     const times = new Map<string, number>();
-    for (const { blob, isLost, uses } of listMissing()) {
-      for (const { account, datasets } of uses.filter((use) => isWatched(use.account))) {
+    const unpurgedRuns = new Map<string, Promise<boolean>>();
+    for (const { blob, isLost, uses } of [...listMissing()]) {
+      for (const { account, datasets: all } of uses.filter((use) => isWatched(use.account))) {
+        const datasets = await this.selectRestorable(account, all, unpurgedRuns);
+        if (datasets.length === 0) continue;
         const since = times.getOrInsert(blob, this.since.get(blob) ?? clock.now());
         const outputs = byAccount.getOrInsertComputed(account, () => new Map());
         for (const dataset of datasets) outputs.getOrInsert(dataset, { dataset, blob, since, isLost });
@@ -106,6 +111,23 @@ export class MissingOutputWatcher implements LifecycleService {
         if (failures.length > 0) await log.append(account, (view) => buildFailureDrafts(view, failures, clock.now()));
       });
     }
+  }
+
+  /**
+   * A run is purged only when its kept outputs have their copies. From then on people rely on their bytes, so a disk or
+   * a node that is away must not have them replaced.
+   */
+  private async selectRestorable(account: string, ids: readonly string[], unpurgedRuns: Map<string, Promise<boolean>>) {
+    const view = await this.deps.log.view(account, { inPassing: true });
+    const restorable: string[] = [];
+    for (const id of ids) {
+      const dataset = view.get('dataset', id);
+      const run = dataset && findOrigin(view, dataset)?.original.intermediates?.run;
+      const isFormerIntermediate = dataset?.intermediateOf !== undefined;
+      if (isFormerIntermediate || (run && (await unpurgedRuns.getOrInsertComputed(run, this.deps.hasIntermediates))))
+        restorable.push(id);
+    }
+    return restorable;
   }
 
   /** Withdraws the failure of each run whose output has a file again, or was deleted. */

@@ -197,7 +197,7 @@ export class IntermediatePurger implements LifecycleService {
     return this.deps.log.listedFor(getIntermediatesIndexKey(run), 'dataset');
   }
 
-  private async hasIntermediates(run: string): Promise<boolean> {
+  async hasIntermediates(run: string): Promise<boolean> {
     for await (const _ of this.listIntermediates(run)) return true;
     return false;
   }

@@ -7,6 +7,7 @@ import { createDraftEntry } from '../../../protocol/account/entries.js';
 import { isUnpurgedIntermediate } from '../../../protocol/account/intermediates.js';
 import { runWithDifferingNodes } from '../../sim/differing-nodes.js';
 import { getFirstHistoryId } from '../../sim/mutations/scenario.js';
+import { INTERMEDIATE_PURGE_TASK } from '../../sim/task-faults.js';
 
 type Stage = Parameters<Parameters<typeof runWithDifferingNodes>[1]>[0];
 
@@ -157,6 +158,8 @@ it('a kept output that died with its home is restored with other bytes, and the 
 it('a run counts as failed for as long as a kept output that no step reads cannot be restored', () =>
   playStudy(true, async (stage) => {
     const { scene, anna, api, view } = stage;
+    // The output's copies are removed below, so the purge that they would allow is held back.
+    for (const node of scene.world.nodes) node.tasks.broken.add(INTERMEDIATE_PURGE_TASK);
     await (await stage.start(['a'], KEEP))();
     for (const node of scene.world.nodes) node.failingTools.add('call');
     const calls = await loseOutputs(stage, 'call');
@@ -170,7 +173,19 @@ it('a run counts as failed for as long as a kept output that no step reads canno
     await scene.run(anna, 'trim', calls[0] ?? '');
     await untilRestored(stage, calls);
     expect(log.get('invocation', id)?.ended?.state).toBe('scheduled');
+    for (const node of scene.world.nodes) node.tasks.broken.clear();
     await scene.restart(stage.uppsala);
+  }));
+
+it('a kept output that has had its copies is not replaced while its file is away', () =>
+  playStudy(true, async (stage) => {
+    await (await stage.start(['a'], KEEP))();
+    const calls = await loseOutputs(stage, 'call');
+    await stage.scene.world.pass(120_000);
+    const log = await stage.view();
+    expect(stage.scene.homeOf(stage.anna)?.services.domain.missingFiles.listMissing()).toHaveLength(1);
+    expect(calls.map((id) => log.get('dataset', id)?.restoredBy)).toEqual([undefined]);
+    await stage.scene.restart(stage.uppsala);
   }));
 
 it('a job fails and names the step if the kept output that it reads cannot be restored', () =>
