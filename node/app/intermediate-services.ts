@@ -68,7 +68,7 @@ export function createIntermediateServices(core: NodeCore, deps: IntermediateSer
       log,
       isWatched: (account) => purger.isWatching(account),
       hasIntermediates: (run) => purger.hasIntermediates(run),
-      listMissing: () => (isMember() && isConnected() ? missingFiles.listFiles() : []),
+      listMissing: () => (isMember() && isConnected() ? missingFiles.listFiles() : undefined),
       selectMissing: async (some) => {
         const absent = some.filter((blob) => !blobs.has(blob));
         const held = await missingFiles.findHeld(absent);

@@ -61,7 +61,12 @@ export function buildKeptDrafts(view: AccountView, id: string): DraftLogEntry[] 
  */
 export function findJobRun(view: AccountView, job: JobRecord | undefined): string | undefined {
   const [output = ''] = Object.values(job?.outputs ?? {});
-  return job?.intermediates?.run ?? view.get('dataset', output)?.intermediateOf ?? job?.invocation;
+  return job?.intermediates?.run ?? view.get('dataset', output)?.intermediateOf ?? findOutermost(view, job?.invocation);
+}
+
+function findOutermost(view: AccountView, id: string | undefined): string | undefined {
+  const outer = view.get('invocation', id ?? '')?.parent?.invocation;
+  return outer === undefined ? id : findOutermost(view, outer);
 }
 
 /** Collects the intermediates that the entries of one append use. */

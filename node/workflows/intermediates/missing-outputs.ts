@@ -6,6 +6,7 @@ import { createDraftEntry } from '../../../protocol/account/entries.js';
 import type { DraftLogEntry } from '../../../protocol/account/entry.js';
 import { countInvocationChanges, MISSING_OUTPUT_INDEX_KEY } from '../../../protocol/account/kinds/invocation.js';
 import { type AccountView, getDatasetContent } from '../../../protocol/account/records.js';
+import { DAY_MS } from '../../../protocol/deletion/decision.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
@@ -19,11 +20,14 @@ import {
   getSubworkflowInvocation,
   iterateAllInvocationJobs,
   iterateStepJobs,
+  type ResolvedWorkflowInvocation,
   resolveInvocation,
 } from '../invocations/progress.js';
 import { loadWorkflowDefinition } from '../versions.js';
 
 const PASS_MS = 10_000;
+/** How long after it became ordinary data a file that goes missing is taken to have had no copy. */
+const RESTORABLE_MS = DAY_MS;
 const DETAILS_CHARS_MAX = 2000;
 
 interface MissingFile {
@@ -37,8 +41,8 @@ export interface MissingOutputWatcherDeps {
   /** Whether this node is the account's regular home, and the account has runs with intermediates. */
   isWatched: (account: string) => boolean;
   hasIntermediates: (run: string) => Promise<boolean>;
-  /** Lists the files that no responding holder has. Empty while this node itself may be the one that is cut off. */
-  listMissing: () => Iterable<MissingFile>;
+  /** Lists the files that no responding holder has. Undefined while this node itself may be the one that is cut off. */
+  listMissing: () => Iterable<MissingFile> | undefined;
   /** Returns those of the blobs that neither this node nor a responding holder has. */
   selectMissing: (blobs: readonly string[]) => Promise<string[]>;
   restore: OutputRestorer['restore'];
@@ -87,14 +91,18 @@ export class MissingOutputWatcher implements LifecycleService {
 
   private async restoreAll(signal: AbortSignal): Promise<void> {
     const { log, isWatched, listMissing, restore, release, clock } = this.deps;
+    const missing = listMissing();
+    // The repeats that are under way go on meanwhile.
+    if (missing === undefined) return;
     const byAccount = new Map<string, Map<string, MissingOutput>>();
     const times = new Map<string, number>();
     const unpurgedRuns = new Map<string, Promise<boolean>>();
-    for (const { blob, isLost, uses } of [...listMissing()]) {
+    for (const { blob, isLost, uses } of [...missing]) {
       for (const { account, datasets: all } of uses.filter((use) => isWatched(use.account))) {
-        const datasets = await this.selectRestorable(account, all, unpurgedRuns);
+        const since = times.get(blob) ?? this.since.get(blob) ?? clock.now();
+        const datasets = await this.selectRestorable(account, all, since, unpurgedRuns);
         if (datasets.length === 0) continue;
-        const since = times.getOrInsert(blob, this.since.get(blob) ?? clock.now());
+        times.set(blob, since);
         const outputs = byAccount.getOrInsertComputed(account, () => new Map());
         for (const dataset of datasets) outputs.getOrInsert(dataset, { dataset, blob, since, isLost });
       }
@@ -108,22 +116,33 @@ export class MissingOutputWatcher implements LifecycleService {
       await unlessMoving(async () => {
         const { replaced, failures } = await restore(account, [...outputs.values()], isMissing);
         if (replaced.length > 0) await release(replaced);
-        if (failures.length > 0) await log.append(account, (view) => buildFailureDrafts(view, failures, clock.now()));
+        const drafts = await Array.fromAsync(buildFailureDrafts(await log.view(account), failures, clock.now()));
+        if (drafts.length > 0) await log.append(account, () => drafts);
       });
     }
   }
 
   /**
-   * A run is purged only when its kept outputs have their copies. From then on people rely on their bytes, so a disk or
-   * a node that is away must not have them replaced.
+   * Selects the datasets that may have had no copy yet. People rely on the bytes of older ones, so a disk or a node that
+   * is away must not have those replaced. A run is purged only when its kept outputs have their copies.
    */
-  private async selectRestorable(account: string, ids: readonly string[], unpurgedRuns: Map<string, Promise<boolean>>) {
+  private async selectRestorable(
+    account: string,
+    ids: readonly string[],
+    missingSince: number,
+    unpurgedRuns: Map<string, Promise<boolean>>,
+  ) {
     const view = await this.deps.log.view(account, { inPassing: true });
     const restorable: string[] = [];
     for (const id of ids) {
       const dataset = view.get('dataset', id);
-      const run = dataset && findOrigin(view, dataset)?.original.intermediates?.run;
-      const isFormerIntermediate = dataset?.intermediateOf !== undefined;
+      const original = dataset && findOrigin(view, dataset)?.original;
+      if (dataset === undefined || original === undefined) continue;
+      const isFormerIntermediate = dataset.intermediateOf !== undefined;
+      // The log does not say when an intermediate was kept, only when this node last changed its record.
+      const ordinarySince = isFormerIntermediate ? dataset.applied : (original.outcome?.endedAt ?? 0);
+      if (missingSince - ordinarySince > RESTORABLE_MS) continue;
+      const run = original.intermediates?.run;
       if (isFormerIntermediate || (run && (await unpurgedRuns.getOrInsertComputed(run, this.deps.hasIntermediates))))
         restorable.push(id);
     }
@@ -157,32 +176,33 @@ async function unlessMoving(write: () => Promise<unknown>): Promise<void> {
   }
 }
 
+type Failure = RestorationReport['failures'][number];
+
 /** Fails each scheduled run for the first of its kept outputs that cannot be restored. */
-function buildFailureDrafts(view: AccountView, failures: RestorationReport['failures'], at: number): DraftLogEntry[] {
+async function* buildFailureDrafts(view: AccountView, failures: Failure[], at: number): AsyncGenerator<DraftLogEntry> {
   const outputs = failures.filter(({ dataset }) => (dataset.intermediateOf ?? dataset.copiedFrom) === undefined);
-  return [...Map.groupBy(outputs, ({ original }) => original.intermediates?.run ?? '')].flatMap(([id, ofRun]) => {
+  for (const [id, ofRun] of Map.groupBy(outputs, ({ original }) => original.intermediates?.run ?? '')) {
     const record = view.get('invocation', id);
     const run = record?.ended?.state === 'scheduled' && resolveInvocation(view, record, loadWorkflowDefinition);
-    if (!run) return [];
-    const byJob = new Map(ofRun.map((failure) => [failure.original.id, failure]));
-    for (const step of run.definition.steps.keys()) {
-      const inner = getSubworkflowInvocation(run, step);
-      // A job that a change of samples has superseded is in no step.
-      for (const job of inner ? iterateAllInvocationJobs(inner) : iterateStepJobs(run, step)) {
-        const failure = byJob.get(job.id);
-        if (failure === undefined) continue;
-        const text = `No node provides the file of "${failure.dataset.name}", and it could not be computed again by ${failure.job}. ${failure.reason}`;
-        const changes = countInvocationChanges(run.record);
-        const missingOutput = {
-          dataset: failure.dataset.id,
-          step,
-          details: clipText(text, DETAILS_CHARS_MAX),
-          changes,
-          at,
-        };
-        return createDraftEntry('invocation.output_missing', { id, missingOutput });
-      }
+    const first = run && findFirstFailure(run, ofRun);
+    if (!first) continue;
+    const { dataset, reason, nameJob, step } = first;
+    const text = `No node provides the file of "${dataset.name}", and it could not be computed again by ${await nameJob()}. ${reason}`;
+    const changes = countInvocationChanges(run.record);
+    const missingOutput = { dataset: dataset.id, step, details: clipText(text, DETAILS_CHARS_MAX), changes, at };
+    yield createDraftEntry('invocation.output_missing', { id, missingOutput });
+  }
+}
+
+function findFirstFailure(run: ResolvedWorkflowInvocation, failures: Failure[]) {
+  const byJob = new Map(failures.map((failure) => [failure.original.id, failure]));
+  for (const step of run.definition.steps.keys()) {
+    const inner = getSubworkflowInvocation(run, step);
+    // A job that a change of samples has superseded is in no step.
+    for (const job of inner ? iterateAllInvocationJobs(inner) : iterateStepJobs(run, step)) {
+      const failure = byJob.get(job.id);
+      if (failure) return { ...failure, step };
     }
-    return [];
-  });
+  }
+  return undefined;
 }

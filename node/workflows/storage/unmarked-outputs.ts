@@ -40,7 +40,8 @@ export function* listUnmarkedDatasets(
   const items: string[] = [];
   for (const one of flattenInvocations(run)) {
     for (const [step, { tool }] of one.definition.steps.entries()) {
-      for (const plan of [one, ...listEarlierPlans(one, step)]) {
+      // What a `pick_value` step has passed on may be a marked output of an earlier plan.
+      for (const plan of [one, ...(tool ? listEarlierPlans(one, step) : [])]) {
         yield;
         const outputs = getProducedOutputs(plan, step);
         if (outputs === undefined) continue;

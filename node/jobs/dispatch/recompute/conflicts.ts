@@ -20,7 +20,7 @@ import { listJobInputDatasets } from '../../rules/job-inputs.js';
 
 export interface ConflictContext {
   hasBlob(blob: string): boolean;
-  /** Whether the blob is one of ordinary data that is to be restored, and so does not remain. */
+  /** Whether the blob is one of ordinary data that is to be restored. */
   isMissing(blob: string): boolean;
   /** An attempt that was lost with its node has left nothing. */
   isRunning(job: string): boolean;
@@ -30,7 +30,7 @@ export interface ConflictContext {
 
 /** Sequence files have no place for a time or a path, except in the fixed-size header of their compression. */
 const SEQUENCE_DATATYPE = /^fast[aq]/;
-const COUNTS = ['data_lines', 'sequences', 'columns'];
+export const COUNT_METADATA = ['data_lines', 'sequences', 'columns'];
 /** Paths and times change the size by less than the larger of these. */
 const SIZE_TOLERANCE = { bytes: 4096, share: 0.01 };
 const ADVICE = 'Run the workflow again for this sample, or mark that output so that it is kept.';
@@ -104,7 +104,7 @@ export function differsInSubstance(before: DatasetContent, after: DatasetContent
   const isRecounted = (name: string) =>
     name in before.metadata && name in after.metadata && before.metadata[name] !== after.metadata[name];
   const tolerance = Math.max(SIZE_TOLERANCE.bytes, before.size * SIZE_TOLERANCE.share);
-  return COUNTS.some(isRecounted) || Math.abs(before.size - after.size) > tolerance;
+  return COUNT_METADATA.some(isRecounted) || Math.abs(before.size - after.size) > tolerance;
 }
 
 /**
@@ -124,7 +124,9 @@ function findRemainingResult(
   for (const dataset of reached.values()) {
     const blob = getPrimaryFile(getDatasetContent(view, dataset))?.id;
     const isLive = !sources.has(dataset.id) && (blob === undefined || hasBlob(blob));
-    if (!dataset.purged && !isMissing(blob ?? '') && (isLive || !isIntermediate(dataset))) return dataset;
+    // A later result whose file is missing may come back with its node, beside the repeat's.
+    const isReplaced = sources.has(dataset.id) && isMissing(blob ?? '');
+    if (!dataset.purged && !isReplaced && (isLive || !isIntermediate(dataset))) return dataset;
     for (const id of readers.flatMap((index) => index.get(blob ?? '') ?? []).flatMap((job) => view.madeBy(job))) {
       const result = view.get('dataset', id);
       if (result) reached.set(id, result);

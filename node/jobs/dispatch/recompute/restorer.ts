@@ -2,7 +2,7 @@
  * Restores the kept datasets of a run with intermediates whose files no node provides. Such a dataset takes the content
  * of a repeat, also if the bytes differ, because it would otherwise be awaited for as long as its node stays away.
  */
-import { createDraftEntry } from '../../../../protocol/account/entries.js';
+import { createDraftEntry, type DatasetContent } from '../../../../protocol/account/entries.js';
 import type { DraftLogEntry } from '../../../../protocol/account/entry.js';
 import { isIntermediate } from '../../../../protocol/account/intermediates.js';
 import {
@@ -16,6 +16,7 @@ import { splitLongFileLists } from '../../../data/datasets/content-files.js';
 import { getJobFigures } from '../../../data/provenance/job-figures.js';
 import { buildRestatedDatasetDraft } from '../../../data/sharing/copy-control.js';
 import type { WaitingJobIndex } from '../../queue/waiters.js';
+import { COUNT_METADATA } from './conflicts.js';
 import { type InputRecomputer, type InputRecomputerDeps, RECOMPUTE_AFTER_MS_MIN } from './recomputer.js';
 import { findIntermediateSource, findOrigin, type RecomputeFailure, type SourceContext } from './sources.js';
 import type { RepeatSupervisor } from './supervisor.js';
@@ -36,8 +37,8 @@ export interface MissingOutput {
 export interface RestorationReport {
   /** The files that the datasets had before. */
   replaced: string[];
-  /** The datasets that cannot be restored. `job` names the step and the sample. */
-  failures: { dataset: DatasetRecord; original: JobRecord; job: string; reason: string }[];
+  /** The datasets that cannot be restored. `nameJob` names the step and the sample, for which it reads the whole run. */
+  failures: { dataset: DatasetRecord; original: JobRecord; nameJob: () => Promise<string>; reason: string }[];
 }
 
 export interface OutputRestorerDeps extends Pick<InputRecomputerDeps, 'keeper' | 'dispatcher' | 'log' | 'clock'> {
@@ -80,7 +81,7 @@ export class OutputRestorer {
       if (next?.is === 'ready') ready.push(one);
       if (next?.is !== 'failed') continue;
       await this.failReaders(view, one, next);
-      report.failures.push({ ...next, job: await recomputer.nameJob(view, next.original) });
+      report.failures.push({ ...next, nameJob: () => recomputer.nameJob(view, next.original) });
     }
     supervisor.holdForOutputs(account, held);
     while (absent.length > 0) {
@@ -163,7 +164,15 @@ function buildRestorationDrafts(view: AccountView, dataset: DatasetRecord, sourc
   const first = dataset.content ? undefined : view.get('job', dataset.job ?? '')?.outcome;
   const { epoch = 0, attempt = 0 } = dataset.made ?? first ?? {};
   const made = { epoch, attempt: attempt + 1 };
-  const content = getDatasetContent(view, source);
+  const fresh = getDatasetContent(view, source);
+  // A copy has the datatype and the edited metadata of its original only in its content.
+  const isCopy = findOrigin(view, dataset)?.output !== dataset.id;
+  const content = fresh && isCopy && dataset.content ? withAttributesOf(dataset.content, fresh) : fresh;
   const fields = { output: dataset.output, content, made, restoredBy: source.job };
   return splitLongFileLists([buildRestatedDatasetDraft(dataset, fields)]);
+}
+
+function withAttributesOf({ extension, metadata }: DatasetContent, fresh: DatasetContent): DatasetContent {
+  const attributes = Object.entries(metadata).filter(([name]) => !COUNT_METADATA.includes(name));
+  return { ...fresh, extension, metadata: { ...fresh.metadata, ...Object.fromEntries(attributes) } };
 }

@@ -9,6 +9,7 @@ import {
   getSubmittedJob,
   listRepeats,
 } from '../../../../../node/data/provenance/recomputed.js';
+import { deriveDatasetUuid } from '../../../../../node/formats/uuid.js';
 import { getDeclaredRunOutputs } from '../../../../../node/jobs/dispatch/prepared-run.js';
 import { differsInSubstance } from '../../../../../node/jobs/dispatch/recompute/conflicts.js';
 import { RECOMPUTE_AFTER_MS_MIN } from '../../../../../node/jobs/dispatch/recompute/recomputer.js';
@@ -20,10 +21,12 @@ import {
 import type { JobSubmission } from '../../../../../node/jobs/job.js';
 import type { JobRunSpec } from '../../../../../node/jobs/run-spec.js';
 import type { Tool } from '../../../../../node/toolbox/tool.js';
+import { MissingOutputWatcher } from '../../../../../node/workflows/intermediates/missing-outputs.js';
 import { createDraftEntry, type DatasetContent, type JobOutcome } from '../../../../../protocol/account/entries.js';
 import type { DraftLogEntry } from '../../../../../protocol/account/entry.js';
 import type { JobRecord } from '../../../../../protocol/account/records.js';
 import { hashSmallBlob } from '../../../../../protocol/blobs/manifest.js';
+import { DAY_MS } from '../../../../../protocol/deletion/decision.js';
 import { systemClock } from '../../../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
 import {
@@ -161,6 +164,66 @@ describe('ordinary data', () => {
     [false, undefined],
   ])('may come (%s) from a repeat of a job with the digests %j', (expected, digests) => {
     expect(isRepeatable({ outcome: { ...buildOutcome('job', {}), digests } })).toBe(expected);
+  });
+});
+
+describe('a kept output without a file', () => {
+  /** Restores the dataset while all files of these texts are missing, after its repeat has given other bytes. */
+  async function restore({ fixture, finishNext }: Awaited<ReturnType<typeof setUp>>, dataset: string, texts: string[]) {
+    const blobs = texts.map((text) => hashSmallBlob(Buffer.from(text)).blob);
+    const missing = [{ dataset, blob: blobs[0] ?? '', since: 0, isLost: true }];
+    const pass = () => fixture.jobs.restoreOutputs(ANNA_ACCOUNT_ID, missing, (blob) => blobs.includes(blob));
+    await pass();
+    await finishNext({ out: 'other' });
+    return pass();
+  }
+
+  it('takes no other random choice while a result of the first may come back', async () => {
+    const setup = await setUp();
+    const sample = await setup.made('shuf reads', [], { out: 'first' }, KEPT);
+    await setup.made('assemble', [sample.out], { out: 'contigs' }, KEPT);
+    expect(await restore(setup, sample.out, ['first', 'contigs'])).toMatchObject({
+      replaced: [],
+      failures: [{ reason: expect.stringContaining('uses random numbers') }],
+    });
+  });
+
+  it('keeps the metadata that it was copied with', async () => {
+    const setup = await setUp();
+    const { out } = await setup.made('date', [], { out: 'first' }, KEPT);
+    const id = nextId();
+    const content = { ...buildContent('first'), extension: 'interval', metadata: { chromCol: 3, data_lines: 7 } };
+    const place = { history: JOB_HISTORY_ID, hid: 99, uuid: deriveDatasetUuid(id), createdAt: 1 };
+    const copy = { id, ...place, name: 'copy', extension: 'interval', copiedFrom: out, content };
+    await setup.append(createDraftEntry('dataset.created', copy));
+    await restore(setup, id, ['first']);
+    const { extension, metadata, files } = getContentById(await setup.fixture.view(), id) ?? {};
+    expect([extension, metadata, files]).toEqual(['interval', { chromCol: 3 }, buildContent('other').files]);
+  });
+
+  it.each([
+    [DAY_MS, true],
+    [DAY_MS + 1, false],
+  ])('that goes missing %i ms after its job is restored: %s', async (ageMs, isRestored) => {
+    const { fixture, made } = await setUp();
+    const { job, out } = await made('date', [], { out: 'first' }, KEPT);
+    const now = ((await fixture.view()).get('job', job)?.outcome?.endedAt ?? 0) + ageMs;
+    const restore = vi.fn(async () => ({ replaced: [], failures: [] }));
+    const listMissing = vi.fn(() => [
+      { blob: 'first', isLost: true, uses: [{ account: ANNA_ACCOUNT_ID, datasets: [out] }] },
+    ]);
+    const watcher = new MissingOutputWatcher({
+      ...{ log: fixture.log, restore, listMissing, logger: silentLogger },
+      isWatched: () => true,
+      hasIntermediates: async () => true,
+      selectMissing: async () => [],
+      release: async () => {},
+      clock: { ...systemClock, now: () => now, after: (_, run) => systemClock.after(1, run) },
+    });
+    watcher.open();
+    await expect.poll(() => listMissing.mock.calls.length).toBeGreaterThan(1);
+    await watcher.stop();
+    expect(restore.mock.calls.length > 0).toBe(isRestored);
   });
 });
 
