@@ -159,7 +159,9 @@ it.each(['this release', 'an earlier release'])(
           state: 'ready',
           waiting: [{ reason: expect.stringContaining('"hg38"') }, { reason: expect.stringContaining('version 1.0') }],
         });
-        expect([...(await view()).list('notification')]).toHaveLength(2);
+        const notices = [...(await view()).list('notification')].map((one) => JSON.stringify(one));
+        expect(notices.filter((text) => text.includes('Your review is needed'))).toHaveLength(1);
+        expect(notices).toHaveLength(3);
 
         freiburg.addTool({ id: 'caller' });
         freiburg.addGenome('hg38', isOld ? 'ACGT' : 'TTTT');
