@@ -106,20 +106,26 @@ NF == 1 { sub(/^ +/, ""); gsub(/ +/, "\t") }
   </xml>
 
   <!-- $read_files: links in the working folder, with names that show their format. $sample: the sanitised name of the
-       reads. -->
+       reads. If that is not the name itself, it ends with the name's checksum, because samples with one read group are
+       pooled when their alignments are merged. -->
   <token name="@LINK_READS@"><![CDATA[
+#import binascii
 #set $layout = str($fastq_input.fastq_input_selector)
 #if $layout == 'paired_collection'
   #set $read_sets = [$fastq_input.fastq_input1.forward, $fastq_input.fastq_input1.reverse]
-  #set $given_name = str($fastq_input.fastq_input1.name)
+  #set $given_name = $fastq_input.fastq_input1.name
 #elif $layout == 'paired'
   #set $read_sets = [$fastq_input.fastq_input1, $fastq_input.fastq_input2]
-  #set $given_name = str($fastq_input.fastq_input1.element_identifier)
+  #set $given_name = $fastq_input.fastq_input1.element_identifier
 #else
   #set $read_sets = [$fastq_input.fastq_input1]
-  #set $given_name = str($fastq_input.fastq_input1.element_identifier)
+  #set $given_name = $fastq_input.fastq_input1.element_identifier
 #end if
-#set $sample = ''.join([letter if letter.isalnum() or letter in '._-' else '_' for letter in $given_name]).lstrip('.-')[:80] or 'sample'
+#set $sample = ''.join([letter if letter.isalnum() or letter in '._-' else '_' for letter in str($given_name)]).lstrip('.-')[:80] or 'sample'
+#set $written_name = str(getattr($given_name, 'unsanitized', $given_name))
+#if $sample != $written_name
+  #set $sample = '%s_%08x' % ($sample, binascii.crc32($written_name.encode()))
+#end if
 #set $read_files = []
 #for $number, $read_set in enumerate($read_sets)
   #set $read_file = 'reads_%d' % ($number + 1)
