@@ -77,7 +77,8 @@ it('draws the usage, and clears the intermediates of a run and the remains of a 
   await waitForBar(/Deleted.*\b900 b/);
   await opened.screenshot('history');
 
-  await open('management');
+  // The first page exists before the node's scripts can extend it.
+  await page.goto(`${url}/storage/management`);
   const clear = async (category: string, size: string, row: string) => {
     await page.locator('.card', { hasText: category }).getByText(`Review and clear ${size}`).click();
     await page.getByText(row).first().waitFor();

@@ -9,3 +9,13 @@ window.galaxyClientRoot = new Promise((resolve) => {
   });
   observer.observe(document.body, { childList: true, subtree: true });
 });
+
+/** Calls `extend` on each component when it is created, and on those of the first page, which exist already. */
+window.extendGalaxyComponents = (root, extend) => {
+  root.$options._base.mixin({ created: extend });
+  const existing = [root];
+  for (const component of existing) {
+    extend.call(component);
+    existing.push(...component.$children);
+  }
+};

@@ -56,13 +56,7 @@
       render: (create, { data, props: { tab, invocationId } }) =>
         tab === 'samples' ? create(samplesPage, { props: { run: invocationId } }) : create(runPage, data),
     };
-    root.$options._base.mixin({ created: extend });
-    // The first page has been rendered already.
-    const existing = [root];
-    for (const component of existing) {
-      extend.call(component);
-      existing.push(...component.$children);
-    }
+    window.extendGalaxyComponents(root, extend);
     for (const { instances } of root.$router.currentRoute.matched) instances.default?.$forceUpdate();
   });
 })();

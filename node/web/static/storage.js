@@ -86,7 +86,8 @@
     }
     categories.splice(1, 0, { id: 'runs', name: 'Workflow Runs', operations: [createIntermediatesOperation()] });
     const note = Object.assign(document.createElement('p'), { className: 'mx-3 text-muted', textContent: TEXTS.freed });
-    vm.$once('hook:mounted', () => vm.$el.append(note));
+    if (vm.$el) vm.$el.append(note);
+    else vm.$once('hook:mounted', () => vm.$el.append(note));
   }
 
   /** A purge changes the other categories too, where they share files with it. The client refreshes only its own. */
@@ -169,5 +170,5 @@
     if (this._setupProxy) EXTENSIONS.get(this.$options.__name)?.(this, this._setupProxy);
   }
 
-  window.galaxyClientRoot.then((root) => root.$options._base.mixin({ created: extend }));
+  window.galaxyClientRoot.then((root) => window.extendGalaxyComponents(root, extend));
 })();

@@ -23,6 +23,7 @@ import type { Toolbox } from '../../toolbox/tool.js';
 import { hasMarkedOutputs } from '../intermediates/kept-outputs.js';
 import { BY_REFERENCE as INVOCATIONS_BY_REFERENCE } from '../invocations/invocations.js';
 import { iterateAllInvocationJobs, type ResolvedWorkflowInvocation } from '../invocations/progress.js';
+import { isSuperseded } from '../revisions/superseded.js';
 import { findNeededDatasets, isGrantedToOthers, resolveStoredRun } from './needed-items.js';
 import { listUnmarkedDatasets, selectUnusedOutputs } from './unmarked-outputs.js';
 
@@ -60,7 +61,7 @@ export class StorageOffers {
     await slices.each(discarded, (dataset) => {
       const { id, name, updatedAt, deleted } = dataset;
       if (isNeeded(dataset) || (!deleted && isGrantedToOthers(view, view.get('dataset', id)))) return;
-      offers.push({ id, type: 'dataset', name, updatedAt, datasets: [id] });
+      if (!isEmptyLeftover(view, id)) offers.push({ id, type: 'dataset', name, updatedAt, datasets: [id] });
     });
     return offers;
   }
@@ -146,13 +147,20 @@ export class StorageOffers {
       if (one.account === view.account && readStoredDataset(view, one.id)?.purged === false && !isNeeded(one.id))
         found.add(one.id);
     });
-    return [...found];
+    return found.values().every((dataset) => isEmptyLeftover(view, dataset)) ? [] : [...found];
   }
 
   private findNeeded() {
     this.needed ??= this.slices.run(findNeededDatasets(this.view));
     return this.needed;
   }
+}
+
+/** A change of samples cancels jobs, which deletes their outputs. The user did not discard those, and they take no space. */
+function isEmptyLeftover(view: AccountView, id: string): boolean {
+  if (view.countedFilesOf?.(id).some(({ size }) => size > 0)) return false;
+  const dataset = view.get('dataset', id);
+  return dataset?.deleted === true && isSuperseded(dataset);
 }
 
 /** Returns an obstacle that shows without reading the run's jobs. */

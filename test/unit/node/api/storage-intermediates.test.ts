@@ -88,6 +88,21 @@ it('frees the unmarked outputs that a change of samples has superseded, and keep
   expect(purged.map((dataset) => dataset.id).sort()).toEqual(intermediates.toSorted());
 });
 
+it('does not offer the empty outputs of jobs that a change of samples has cancelled', async () => {
+  const gate = vi.spyOn(ReleaseGate.prototype, 'require').mockResolvedValue();
+  onTestFinished(() => gate.mockRestore());
+  const { id } = await runStudy();
+  const [left = '', other = ''] = ada.view.openJobs().map(({ outputs }) => outputs.out);
+  await ada.remove(`invocations/${id}/samples`, { samples: ['sample0'] });
+  await eventually('the run is scheduled again', () => ada.view.get('invocation', id)?.ended);
+  await api.core.log.append(ada.user.account, () =>
+    [left, other].map((one) => createDraftEntry('dataset.updated', { id: one, deleted: true })),
+  );
+  const tagged = [left, other].filter((one) => ada.view.get('dataset', one)?.tags?.includes('superseded'));
+  expect(tagged).toHaveLength(1);
+  expect(await ada.listIds()).not.toContain(tagged[0]);
+});
+
 it('leaves a freed file its grace period, also at a holder that applies the whole log at once', async () => {
   const blob = computeTextBlobId('a freed file');
   const [id, content] = [toHexEntityId(0x7000), singleFileContent(blob)];
