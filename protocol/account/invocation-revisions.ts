@@ -10,7 +10,8 @@ export const SAMPLE_CHANGE_REASON_CHARS_MAX = 1000;
 
 /** What a user did to the samples of a run. */
 export const sampleChangeSchema = z.object({
-  action: z.enum(['add', 'replace', 'leave_out']),
+  /** `take_back` returns left-out samples with the files that they had. With other files, the action is `replace`. */
+  action: z.enum(['add', 'replace', 'leave_out', 'take_back']),
   samples: z.array(z.string().max(1024)).max(10_000),
   at: timestampSchema,
   /** The user name, at that time, of the person who acted. */

@@ -9,6 +9,7 @@ import {
   type SampleTableAnswer,
 } from '../../workflows/samples/answer.js';
 import { loadIndexedRun } from '../../workflows/samples/job-index.js';
+import { createSampleNameMatcher } from '../../workflows/samples/sample-names.js';
 import { buildSampleTable, type SampleRow } from '../../workflows/samples/table.js';
 import { formatContentDisposition } from '../datasets/display.js';
 import type { ApiRouteRegistrar } from '../http/context.js';
@@ -40,7 +41,7 @@ export const invocationSampleRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
     const table = buildSampleTable(await loadIndexedRun(run), (job) => deps.jobs.local(job));
     const serializer = new SampleTableSerializer(deps, table, !isTsv && query.details === true);
     const summary = await serializer.summarise();
-    const matches = table.rows.filter(createFilter(query));
+    const matches = table.rows.filter(createFilter(query, table.rows));
     const page = matches.slice(query.offset ?? 0).slice(0, query.limit ?? (isTsv ? undefined : ROWS_DEFAULT));
     const slices = new EventLoopYielder('serialising the samples of a run');
     const samples: SampleTableAnswer['samples'] = [];
@@ -57,10 +58,11 @@ export const invocationSampleRoutes: ApiRouteRegistrar<Uses> = (app, deps) => {
   });
 };
 
-function createFilter({ state, name, search }: z.output<typeof tableQuery>): (row: SampleRow) => boolean {
-  const text = search?.toLowerCase();
-  return (row) =>
+function createFilter({ state, search, ...query }: z.output<typeof tableQuery>, rows: readonly SampleRow[]) {
+  const name = query.name && createSampleNameMatcher(rows.map((row) => row.name))(query.name);
+  const text = search?.normalize().toLowerCase();
+  return (row: SampleRow) =>
     (state ?? row.state) === row.state &&
     (name ?? row.name) === row.name &&
-    (!text || row.name.toLowerCase().includes(text));
+    (!text || row.name.normalize().toLowerCase().includes(text));
 }

@@ -5,7 +5,12 @@ import { listEarlierAttempts } from '../../data/provenance/attempts.js';
 import { getDescribedJob } from '../../data/sharing/reader-view.js';
 import { describeSampleChange, listSampleChanges } from '../revisions/sample-changes.js';
 
-const CHANGE_NAMES = { add: 'Samples added', replace: 'Files of samples replaced', leave_out: 'Samples left out' };
+const CHANGE_NAMES = {
+  add: 'Samples added',
+  replace: 'Files of samples replaced',
+  leave_out: 'Samples left out',
+  take_back: 'Samples taken back',
+};
 
 export function addSampleChangesToRoCrate(
   crate: RoCrateBuilder,

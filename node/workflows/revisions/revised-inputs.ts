@@ -72,9 +72,10 @@ export class RevisedInputBuilder {
     const sheet = this.buildSheet(input, samples);
     const formats = yield* this.listFormats(input, samples);
     const tree: CollectionElementTree = [];
-    for (const { name, element, isGiven } of samples) {
+    for (const sample of samples) {
       const drafts: DraftLogEntry[] = [];
-      tree.push(toTreeElement(element, (file) => (isGiven ? this.admit(file, name, formats, drafts) : file)));
+      const place = (file: string) => (sample.isGiven ? this.admit(file, sample, formats, drafts) : file);
+      tree.push(toTreeElement(sample.element, place));
       yield* splitLongFileLists(drafts);
       yield;
     }
@@ -115,7 +116,10 @@ export class RevisedInputBuilder {
       if (isGiven) continue;
       for (const file of listFiles(element)) {
         const dataset = this.run.view.get('dataset', file);
-        if (dataset) formats.add(this.getDatatype(dataset));
+        const content = dataset && getDatasetContent(this.run.view, dataset);
+        // An upload that has failed or is empty gets `data` or `txt`, which would admit almost any file.
+        const isUntyped = content?.state === 'error' || (content?.size === 0 && !content.deferred);
+        if (dataset && !isUntyped) formats.add(this.getDatatype(dataset));
       }
       yield;
     }
@@ -130,13 +134,13 @@ export class RevisedInputBuilder {
    * Returns the dataset for the collection. As at the start of a run, one from another history is copied. So is one that
    * was edited while the run had it, so that the jobs which have read it are not adopted.
    */
-  private admit(file: string, sample: string, formats: readonly string[], drafts: DraftLogEntry[]): string {
+  private admit(file: string, sample: ListedSample, formats: readonly string[], drafts: DraftLogEntry[]): string {
     const { view, record } = this.run;
     const dataset = view.get('dataset', file);
     if (dataset === undefined) throw datasetErrors('not-found', { id: file });
     assertCopyOpen(view, dataset);
     const reject = (reason: string, remedy: string) =>
-      sampleErrors('bad-file', { name: dataset.name, sample, reason, remedy });
+      sampleErrors('bad-file', { name: dataset.name, sample: sample.name, reason, remedy });
     const content = getDatasetContent(view, dataset);
     const datatype = this.getDatatype(dataset);
     const waiting = () => reject('it is not finished', 'Wait until it is, and try again.');
@@ -144,11 +148,14 @@ export class RevisedInputBuilder {
     if (content?.state === 'error' || content?.state === 'discarded')
       throw reject('it has failed', 'Choose another dataset.');
     if (content === undefined && datatype === 'auto') throw waiting();
-    if (!this.isAccepted(formats, datatype)) {
+    const isEdited = this.given.isEdited(file);
+    // The start of a run checks no datatypes, so a sample may keep a file that it could not be given.
+    const isKept = sample.formerFiles?.includes(file) && !isEdited;
+    if (!isKept && !this.isAccepted(formats, datatype)) {
       const reason = `its datatype is ${datatype}, and this input has ${formats.slice(0, 5).join(' or ')}`;
       throw reject(reason, 'Choose another dataset, or correct its datatype.');
     }
-    if (dataset.history === record.history && !this.given.isEdited(file)) return file;
+    if (dataset.history === record.history && !isEdited) return file;
     const id = deriveEntityId(this.revision.id, `copy/${this.hid}/${file}`);
     const derivation = { kind: 'collection-copy', user: view.account, defaults: undefined } as const;
     const to = { id, history: record.history, hid: this.hid++, at: this.revision.now, sharesJob: true, derivation };

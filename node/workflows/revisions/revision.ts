@@ -21,6 +21,7 @@ import {
   resolveStepOutput,
 } from '../invocations/progress.js';
 import { listRunSamples, listSampleInputs, type SampleInput } from '../samples/run-samples.js';
+import { createSampleNameMatcher } from '../samples/sample-names.js';
 import { sampleErrors } from './errors.js';
 import { GivenFiles } from './given-files.js';
 import { assertListsAligned } from './list-alignment.js';
@@ -45,6 +46,7 @@ export interface SampleChangeRequest extends Pick<SampleChange, 'action' | 'by' 
   files: ReadonlyMap<number, readonly GivenSample[]>;
 }
 
+type ListChange = Pick<SampleChangeRequest, 'action' | 'names' | 'files'>;
 type Steps = Generator<DraftLogEntry | undefined, void>;
 
 /**
@@ -57,12 +59,12 @@ export function* generateRevision(
   { id, now, accepts }: { id: string; now: number; accepts: DatatypeCheck },
 ): Steps {
   const inputs = listChangeableInputs(run);
-  const { action, by, reason } = request;
-  const { lists, names } = changeLists(run, inputs, request);
+  const { by, reason } = request;
+  const { lists, names, isTakenBack } = changeLists(run, inputs, request);
   if (names.length === 0) throw sampleErrors('bad-input', { reason: 'the request names no sample' });
   const after = yield* new RevisedInputBuilder(run, { id, now, accepts }).build(inputs, lists);
   yield* buildRevisionDrafts(run, id, inputs, after, {
-    action,
+    action: isTakenBack ? 'take_back' : request.action,
     samples: names,
     at: now,
     by,
@@ -102,20 +104,33 @@ function isImported(record: InvocationRecord): boolean {
 function changeLists(
   run: ResolvedWorkflowInvocation,
   inputs: readonly SampleInput[],
-  request: Pick<SampleChangeRequest, 'action' | 'names' | 'files'>,
+  given: ListChange,
 ): ChangedSampleLists {
   const current = readSampleLists(run.view, inputs);
+  const request = matchNames(run, current, given);
   const changed = applyChange(run, inputs, current, request);
   const added = request.action === 'add' ? request.files : new Map();
   assertListsAligned(run, { lists: changed.lists, current, added });
   return changed;
 }
 
+/** Spells the names in a request as the run does. */
+function matchNames({ record }: ResolvedWorkflowInvocation, current: SampleLists, change: ListChange): ListChange {
+  const present = [...current.values()].flat().flatMap(({ name, element }) => [name, element.identifier]);
+  const match = createSampleNameMatcher([...present, ...listLeftOutSamples(record).map(({ name }) => name)]);
+  const rename = ({ element, ...rest }: GivenSample): GivenSample => ({
+    ...rest,
+    element: { ...element, identifier: match(element.identifier) },
+  });
+  const files = new Map(Array.from(change.files, ([step, samples]) => [step, samples.map(rename)]));
+  return { action: change.action, names: change.names.map(match), files };
+}
+
 function applyChange(
   run: ResolvedWorkflowInvocation,
   inputs: readonly SampleInput[],
   current: SampleLists,
-  { action, names, files }: Pick<SampleChangeRequest, 'action' | 'names' | 'files'>,
+  { action, names, files }: ListChange,
 ): ChangedSampleLists {
   const { view, record } = run;
   if (action === 'leave_out') return leaveOutSamples(inputs, current, names);

@@ -45,7 +45,12 @@ export function listLeftOutSamples(record: InvocationRecord): LeftOutSample[] {
   return [...leftOut.values()];
 }
 
-const ACTION_PHRASES = { add: 'added', replace: 'replaced the files of', leave_out: 'left out' } as const;
+const ACTION_PHRASES = {
+  add: 'added',
+  replace: 'replaced the files of',
+  leave_out: 'left out',
+  take_back: 'took back',
+} as const;
 
 /** Returns a sentence in plain text, such as: On 2027-01-10, ann left out the sample "S2". Reason: too few reads */
 export function describeSampleChange({ action, samples, at, by, reason }: SampleChange): string {

@@ -30,6 +30,8 @@ export interface ListedSample {
   row: SheetRow | undefined;
   /** Whether the request has supplied files for it. */
   isGiven?: true;
+  /** The files that a replaced or returning sample had before the request. */
+  formerFiles?: string[];
 }
 
 /** The samples of each input, by the index of its step. */
@@ -39,6 +41,8 @@ export interface ChangedSampleLists {
   /** Only the lists that have changed. */
   lists: SampleLists;
   names: string[];
+  /** Whether the change only returns left-out samples as they were. */
+  isTakenBack?: boolean;
 }
 
 export function readSampleLists(
@@ -136,8 +140,11 @@ export function replaceSamples(
   const lists: SampleLists = new Map();
   const changed = listNames(former);
   const named = new Set<string>();
+  let isTakenBack = true;
   for (const input of inputs) {
-    const returning = (former.get(input.step) ?? []).map((one): ListedSample => ({ ...one, isGiven: true }));
+    const returning = (former.get(input.step) ?? []).map(
+      (one): ListedSample => ({ ...one, isGiven: true, formerFiles: listFiles(one.element) }),
+    );
     const all = [...(current.get(input.step) ?? []), ...returning];
     const positions = new Map(all.map(({ element }, position) => [element.identifier, position]));
     for (const [position, { name }] of all.entries()) positions.set(name, position);
@@ -150,14 +157,15 @@ export function replaceSamples(
       named.add(before.name);
       const isSame = JSON.stringify([after.element, after.row]) === JSON.stringify([before.element, before.row]);
       if (isSame && !listFiles(files).some(isEdited)) continue;
-      all[position] = { ...after, isGiven: true };
+      all[position] = { ...after, isGiven: true, formerFiles: listFiles(before.element) };
+      isTakenBack = false;
       changed.add(before.name);
     }
     if (all.some(({ isGiven }) => isGiven)) lists.set(input.step, all);
   }
   const [unchanged] = named.difference(changed);
   if (unchanged !== undefined && changed.size === 0) throw sampleErrors('unchanged', { name: unchanged });
-  return { lists, names: [...changed] };
+  return { lists, names: [...changed], isTakenBack };
 }
 
 export function listNames(lists: SampleLists): Set<string> {

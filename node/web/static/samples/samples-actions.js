@@ -183,7 +183,8 @@ export const ReplaceDialog = {
   template: `
 <DialogFrame :title="sample.left_out ? 'Take ' + sample.name + ' back' : 'Replace the files of ' + sample.name"
   :action="sample.left_out ? 'Take it back' : 'Replace and run'" ${FRAME_EVENTS}>
-  <p>Upload the new files to the history first. Only this sample is computed. ${REPEATS}</p>
+  <p v-if="sample.left_out">The sample returns with the files that it had, unless you choose others. ${REPEATS}</p>
+  <p v-else>Upload the new files to the history first. Only this sample is computed. ${REPEATS}</p>
   <HistoryItems :history="table.history_id" v-slot="{ items }">
     <SampleFiles v-for="choice in choices" :key="choice.input.step" :choice="choice" :items="items" nothing="Keep the present file" />
   </HistoryItems>${REASON_FIELD}

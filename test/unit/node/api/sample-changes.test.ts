@@ -86,7 +86,7 @@ it('adds, replaces, leaves out and takes back samples', async () => {
     { action: 'replace', samples: ['liver'], reason: 'resequenced' },
     { action: 'leave_out', samples: ['lung/left'], reason: 'too few reads' },
     { action: 'leave_out', samples: ['skin', 'bone'] },
-    { action: 'replace', samples: ['lung/left'] },
+    { action: 'take_back', samples: ['lung/left'] },
   ]);
   expect((await ada.get(`/api/jobs?invocation_id=${run}`)).body).toHaveLength(2);
   expect((await ada.get(`/api/jobs?history_id=${history}&tool_id=double`)).body).toHaveLength(5);

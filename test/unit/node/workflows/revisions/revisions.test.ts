@@ -7,7 +7,11 @@ import { toSharedInvocation } from '../../../../../node/data/sharing/withheld.js
 import type { Toolbox } from '../../../../../node/toolbox/tool.js';
 import { countPlannedJobs, getFirstImplicitCollectionId } from '../../../../../node/workflows/invocations/progress.js';
 import { generateRevision } from '../../../../../node/workflows/revisions/revision.js';
-import { listLeftOutSamples, listSampleChanges } from '../../../../../node/workflows/revisions/sample-changes.js';
+import {
+  describeSampleChanges,
+  listLeftOutSamples,
+  listSampleChanges,
+} from '../../../../../node/workflows/revisions/sample-changes.js';
 import type { DraftLogEntry } from '../../../../../protocol/account/entry.js';
 import type { CollectionRecord, JobRecord } from '../../../../../protocol/account/records.js';
 import { removeCollectionTools } from '../../../../fixtures/node/api/collection-tools.js';
@@ -509,6 +513,32 @@ describe('a change of samples', () => {
     await study.engine.invocations.cancel(ANNA_ACCOUNT_ID, id);
     await expect(study.change(id, 'leave_out', ['S1'])).rejects.toThrow('it was cancelled');
     expect(study.get(id).record.revision).toBeUndefined();
+  });
+
+  it('takes a sample back with a file that it could not be given, and records that as such', async () => {
+    const id = await runSettled(CHAIN, [['list', GOOD]]);
+    const element = { identifier: 'S3', dataset: await study.addDataset('three', { extension: 'bam' }) };
+    const request = { action: 'add' as const, names: [], files: new Map([[0, [{ element }]]]), by: 'anna' };
+    await study.engine.invocations.changeSamples(ANNA_ACCOUNT_ID, id, request, () => true);
+    await study.change(id, 'leave_out', ['S2', 'S3']);
+    await study.change(id, 'replace', ['S3']);
+    await study.change(id, 'replace', [], { S2: 'other' });
+    await study.settle(id);
+    expect(describeSampleChanges(study.get(id).record).slice(2)).toEqual([
+      expect.stringContaining('took back the sample "S3"'),
+      expect.stringContaining('replaced the files of the sample "S2"'),
+    ]);
+  });
+
+  it('takes a composed and a decomposed letter for the same', async () => {
+    const [composed, decomposed] = ['M\u00fcller', 'Mu\u0308ller'];
+    const id = await runSettled(CHAIN, [['list', { ...GOOD, [decomposed]: 'three' }]]);
+    await expect(study.change(id, 'add', [], { [composed]: 'again' })).rejects.toThrow('already has');
+    await expect(study.change(id, 'add', [], { '\u00e9': 'a', 'e\u0301': 'b' })).rejects.toThrow('already has');
+    await study.change(id, 'leave_out', [composed]);
+    await study.change(id, 'replace', [], { [composed]: 'other' });
+    await study.settle(id);
+    expect(listSampleChanges(study.get(id).record).flatMap(({ samples }) => samples)).toEqual([decomposed, decomposed]);
   });
 
   it('is completed after a crash between two batches of a step', async () => {
