@@ -63,6 +63,8 @@ export function createInputRule(
         () => converterFor(formats, extension) ?? findTabs(formats, extension),
       );
       if (converter === undefined) {
+        // A failed dataset pauses the jobs that read it. Refusing it would stop those of the other samples too.
+        if (source.content?.state === 'error') return undefined;
         const rejection = explainUnreadableInput(datatypes, formats, {
           extension,
           isFinished: source.content !== undefined,

@@ -85,6 +85,11 @@ export function formatFailures(table: SampleTableAnswer): string[] {
       .map((sample) => `  ${sample.name}, ${describeSample(table, sample) || 'cancelled'}`),
     ...(more > 0 ? [`  and ${more} more`] : []),
     `Give new files with \`galaxy-node workflow replace-samples ${id} --input NAME=FILE\`, or continue without them with \`galaxy-node workflow leave-out ${id} --failed\`.`,
+    ...(samples.some(({ input_error: error }) => !error)
+      ? [
+          'If the files are good, as after a lack of memory, open the job on the run\'s page and run it again with "Resume dependencies".',
+        ]
+      : []),
   ];
 }
 
@@ -94,7 +99,7 @@ function describeSample({ steps }: SampleTableAnswer, sample: SampleAnswer): str
     return `by ${user}, ${formatUtcDateTime(Date.parse(`${time}Z`))}${reason ? `: ${reason}` : ''}`;
   }
   const failure = findFirstFailure(steps, sample);
-  return failure ? `step ${failure.step}${failure.error ? `: ${failure.error}` : ''}` : '';
+  return [failure?.step && `step ${failure.step}`, failure?.error].filter(Boolean).join(': ');
 }
 
 function formatCell(cell: SampleCellAnswer | null | undefined): string {

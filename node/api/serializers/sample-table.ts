@@ -3,6 +3,7 @@ import { isIntermediate } from '../../../protocol/account/intermediates.js';
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import { iterateCollectionDatasets } from '../../data/collections/traversal.js';
+import { getComputedDatasetState, NO_LIVE_JOB_STATES } from '../../data/datasets/item-info.js';
 import type { JobState } from '../../data/datasets/job-state.js';
 import { ReaderView } from '../../data/sharing/reader-view.js';
 import type { JobService } from '../../jobs/job.js';
@@ -15,7 +16,7 @@ import type {
   TotalsAnswer,
 } from '../../workflows/samples/answer.js';
 import { SAMPLE_STATES } from '../../workflows/samples/answer.js';
-import { readLastErrorLine } from '../../workflows/samples/error-line.js';
+import { findErrorLine, readLastErrorLine } from '../../workflows/samples/error-line.js';
 import { FAILED_JOB_STATES, type IndexedJob } from '../../workflows/samples/job-index.js';
 import {
   describeRunStep,
@@ -90,6 +91,7 @@ export class SampleTableSerializer {
     elements,
     jobs,
     leftOut,
+    failedFile,
   }: SampleRow): Promise<SampleTableAnswer['samples'][number]> {
     const byStep = Map.groupBy(jobs, ({ step }) => step);
     const cells: (SampleCellAnswer | null)[] = [];
@@ -104,6 +106,7 @@ export class SampleTableSerializer {
       left_out: leftOut
         ? { user: leftOut.by, time: formatGalaxyTime(leftOut.at), reason: leftOut.reason ?? null }
         : null,
+      input_error: failedFile === undefined ? null : this.describeFailedFile(failedFile),
       cells,
       totals: serializeTotals(jobs),
     };
@@ -144,6 +147,13 @@ export class SampleTableSerializer {
       outputs: this.serializeOutputs(view.get('job', id) as JobRecord),
       earlier_attempts: attempts,
     };
+  }
+
+  private describeFailedFile(id: string): string {
+    const dataset = this.view.get('dataset', id);
+    if (dataset === undefined || dataset.isWithheld) return 'An input has failed.';
+    const cause = findErrorLine(getComputedDatasetState(this.view, dataset, NO_LIVE_JOB_STATES).info);
+    return `The input "${dataset.name}" has failed${cause ? `: ${cause}` : '.'}`;
   }
 
   private async readError(id: string): Promise<string | null> {

@@ -55,6 +55,8 @@ export interface SampleAnswer {
   /** The indices of the input steps that have the sample. */
   inputs: number[];
   left_out: { user: string; time: string; reason: string | null } | null;
+  /** Why one of the sample's own files has failed, as an upload can. */
+  input_error: string | null;
   /** One for each of `steps`. */
   cells: (SampleCellAnswer | null)[];
   totals: TotalsAnswer;
@@ -80,8 +82,9 @@ export interface SampleTableAnswer {
   samples: SampleAnswer[];
 }
 
-/** Returns the step and the error line of a sample's first failure. */
-export function findFirstFailure(steps: readonly SampleStepAnswer[], { cells }: SampleAnswer) {
+/** Returns the step and the error line of a sample's first failure. A failed input has no step. */
+export function findFirstFailure(steps: readonly SampleStepAnswer[], { cells, input_error: error }: SampleAnswer) {
+  if (error) return { step: undefined, error };
   const at = cells.findIndex((cell) => cell?.state === 'error' || cell?.state === 'failed');
   const step = steps[at];
   return step && { step: `${step.number}: ${step.label}`, error: cells[at]?.jobs[0]?.error ?? null };

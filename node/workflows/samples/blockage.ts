@@ -39,7 +39,8 @@ export function findBlockage(table: SampleTable): Blockage | undefined {
     const subject = paused.length > 0 ? `Jobs of ${formatNames(paused)}` : 'Jobs';
     sentences.push(`${subject} are paused, because an input has failed or was deleted.`);
   }
-  if (failedSamples.length > 0) sentences.push("You can replace a sample's files, or continue without it.");
+  if (failedSamples.length > 0)
+    sentences.push("You can replace a sample's files, run its job again, or continue without it.");
   const causes = [countInvocationChanges(record), ...failed.map(({ id }) => id), ...reviews.map(({ key }) => key)];
   const name = shorten(view.get('workflow', record.workflow)?.name ?? definition.name);
   const path = `/workflows/invocations/${record.id}`;

@@ -12,6 +12,7 @@ import { getJobFigures, type JobFigures } from '../../data/provenance/job-figure
 import { deriveRepeatId, listRepeats, listSuccessfulRepeats } from '../../data/provenance/recomputed.js';
 import { getDescribedJob } from '../../data/sharing/reader-view.js';
 import { getStepJobId, getStepProgress, type ResolvedWorkflowInvocation } from '../invocations/progress.js';
+import { FailedSampleFiles } from './failed-files.js';
 import { SampleLineage, type SampleNames } from './lineage.js';
 import { listRunSamples, listSampleInputs, type RunSample, type SampleInput } from './run-samples.js';
 import { listRunSteps, type RunStep } from './run-steps.js';
@@ -36,6 +37,8 @@ export interface IndexedRun {
   run: ResolvedWorkflowInvocation;
   inputs: SampleInput[];
   samples: RunSample[];
+  /** By sample: the id of a failed dataset among its own files. */
+  failedFiles: ReadonlyMap<string, string>;
   /** All steps, each with its existing jobs in the order of their submission. */
   steps: (RunStep & { jobs: readonly IndexedJob[] })[];
 }
@@ -77,7 +80,7 @@ class RunJobIndex {
   private readonly byId = new Map<string, IndexedJob>();
   /** The jobs to read again. A failed one stays, because only its outputs may show that it was replaced. */
   private readonly stale = new Set<IndexedJob>();
-  private base: { key: string; samples: RunSample[]; lineage: SampleLineage } | undefined;
+  private base: { key: string; samples: RunSample[]; lineage: SampleLineage; files: FailedSampleFiles } | undefined;
 
   markChanged(id: string): void {
     const job = this.byId.get(id);
@@ -97,7 +100,8 @@ class RunJobIndex {
     const started = all.filter(hasJobs);
     const key = inputs.map(({ collection, namedBy }) => [collection.id, collection.elements.length, namedBy]).join();
     if (this.base?.key !== key || !this.followPlans(started)) yield* this.reset(view, key, inputs);
-    const { samples, lineage } = this.base as NonNullable<typeof this.base>;
+    const { samples, lineage, files } = this.base as NonNullable<typeof this.base>;
+    const failedFiles = yield* files.find();
     for (const job of [...this.stale]) {
       this.refresh(view, job, lineage);
       yield;
@@ -116,7 +120,8 @@ class RunJobIndex {
         yield;
       }
     }
-    return { run, inputs, samples, steps: all.map((one) => ({ ...one, jobs: this.steps.get(one.key)?.jobs ?? [] })) };
+    const steps = all.map((one) => ({ ...one, jobs: this.steps.get(one.key)?.jobs ?? [] }));
+    return { run, inputs, samples, failedFiles, steps };
   }
 
   /** Returns false if a known step has been planned again. */
@@ -136,11 +141,13 @@ class RunJobIndex {
     for (const part of [this.steps, this.byId, this.stale]) part.clear();
     const samples = listRunSamples(inputs);
     const lineage = new SampleLineage(view);
+    const files = new FailedSampleFiles(view);
     for (const sample of samples) {
       lineage.addSample(sample);
+      files.addSample(sample);
       yield;
     }
-    this.base = { key, samples, lineage };
+    this.base = { key, samples, lineage, files };
   }
 
   private refresh(view: AccountView, job: IndexedJob, lineage: SampleLineage): void {

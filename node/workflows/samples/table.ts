@@ -13,6 +13,8 @@ export interface SampleRow extends RunSample {
   state: SampleState;
   jobs: IndexedJob[];
   leftOut?: LeftOutSample;
+  /** The id of the failed dataset among the sample's own files for which it counts as failed. */
+  failedFile?: string;
 }
 
 export type TableStep = IndexedRun['steps'][number] & {
@@ -36,7 +38,7 @@ export type FigureTotals = Omit<JobFigures, 'startedAt' | 'endedAt' | 'isReused'
 
 /** `local` returns the state of a job that this node works on. */
 export function buildSampleTable(
-  { run, inputs, samples, steps: all }: IndexedRun,
+  { run, inputs, samples, failedFiles, steps: all }: IndexedRun,
   local: (job: string) => InMemoryActiveJobState | undefined,
 ): SampleTable {
   const stateOf = ({ id, state }: IndexedJob): JobState => {
@@ -56,6 +58,10 @@ export function buildSampleTable(
   const isPlanned = run.record.ended !== undefined && run.record.ended.state !== 'failed';
   const rows = samples.map((sample): SampleRow => {
     const jobs = jobsBySample.get(sample.name) ?? [];
+    const failedFile = failedFiles.get(sample.name);
+    // Some tools take failed datasets.
+    if (failedFile !== undefined && !(jobs.length > 0 && jobs.every((job) => job.state === 'ok')))
+      return { ...sample, jobs, state: 'failed', failedFile };
     return { ...sample, jobs, state: decideSampleState(jobs.map(stateOf), state, isPlanned) };
   });
   for (const leftOut of listLeftOutSamples(run.record))

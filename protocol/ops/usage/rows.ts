@@ -106,6 +106,12 @@ const FAILURES: [kind: string, said: RegExp][] = [
   ['other', /^The (job was ended|outputs could not be saved):/],
 ];
 
+/** Returns the line of a job's message in which the node names the cause of its failure, such as a limit. */
+export function findFailureDiagnosis(message: string): string | undefined {
+  const lines = message.split('\n');
+  return FAILURES.flatMap(([, pattern]) => lines.filter((line) => pattern.test(line)))[0];
+}
+
 export function classifyJobFailure(
   outcome: Pick<Outcome, 'state' | 'message' | 'exitCode' | 'startedAt' | 'unable'>,
   attempts: number,

@@ -83,6 +83,9 @@ const SAMPLE_TABLE = `
           </td>${renderFigureCells('sample')}
         </template>
       </tr>
+      <tr v-if="sample.input_error" class="samples-repair">
+        <td :colspan="columns.length + 5" class="text-danger text-wrap">{{ sample.input_error }}</td>
+      </tr>
       <tr v-if="canChange && sample.state === 'failed'" class="samples-repair">
         <td :colspan="columns.length + 5"><div role="group" :aria-label="'Repair ' + sample.name">
           <button type="button" class="btn btn-primary btn-sm" @click="open('ReplaceDialog', { sample })">Replace this sample's files</button>
@@ -285,7 +288,7 @@ export const SamplesPage = {
     <p ref="news" tabindex="-1" role="status" :class="news ? 'alert alert-success' : 'm-0'">{{ news }}</p>
     <div v-if="table.counts.failed && ['blocked', 'failed'].includes(table.state)" class="alert alert-warning samples-bar">
       <span class="mr-auto">{{ formatCount(table.counts.failed, 'sample') }} failed.
-        <template v-if="canChange">Replace the files, or continue without.</template></span>
+        <template v-if="canChange">Replace the files, open a failed job and run it again, or continue without.</template></span>
       <button v-if="canChange && table.counts.failed > 1" type="button" class="btn btn-secondary btn-sm" @click="open('LeaveOutDialog')">Continue without the failed samples</button>
     </div>
     <p v-else-if="['blocked', 'failed'].includes(table.state)" class="alert alert-warning">

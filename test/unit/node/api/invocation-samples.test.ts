@@ -7,6 +7,7 @@ import type { JobRecord } from '../../../../protocol/account/records.js';
 import { createCollectionToolbox, removeCollectionTools } from '../../../fixtures/node/api/collection-tools.js';
 import { closeTestApis, openTestApi, type TestApi, type TestUser } from '../../../fixtures/node/api/data-api.js';
 import { listReads } from '../../../fixtures/node/data/earlier-records.js';
+import { datasetCreated, toHexEntityId } from '../../../fixtures/protocol/log/fixture.js';
 import { eventually } from '../../../support/stand-alone.js';
 
 let api: TestApi;
@@ -22,11 +23,11 @@ afterAll(async () => {
   removeCollectionTools();
 });
 
-/** Starts a run with a step for each sample and one for all. The samples share one file. */
-async function startRun(names: string[]) {
+/** Starts a run with a step for each sample and one for all. The samples share one file, unless `files` has theirs. */
+async function startRun(names: string[], files: string[] = []) {
   const history_id = (await ada.post('/api/histories', {})).body.id;
   const reads = (await ada.paste(history_id, 'reads\n', { file_type: 'txt' })).body.outputs[0].id;
-  const element_identifiers = names.map((name) => ({ name, src: 'hda', id: reads }));
+  const element_identifiers = names.map((name, at) => ({ name, src: 'hda', id: files[at] ?? reads }));
   const request = { history_id, name: 'samples', collection_type: 'list', element_identifiers, copy_elements: false };
   const inputs = { 0: { src: 'hdca', id: (await ada.post('/api/dataset_collections', request)).body.id } };
   const steps = {
@@ -116,6 +117,47 @@ it('takes the line that the wrapper found, if the program went on after it', asy
   const outcome = { stderr: 'ERROR: sequence and quality have different length\ntime used: 6 seconds\n', matchedRules };
   const line = await readLastErrorLine(api.core.blobs, { outcome } as JobRecord);
   expect(line).toBe('ERROR: sequence and quality have different length');
+});
+
+it("prefers the node's diagnosis to the program's last line, and hides the data folder", async () => {
+  const stderr = '/srv/galaxy-data/jobs/0123456789abcdef-1/tool_script.sh: line 4: 9 Aborted fastp\n';
+  const read = (message: string) => readLastErrorLine(api.core.blobs, { outcome: { stderr, message } } as JobRecord);
+  expect(await read('Out of memory error: Matched on bad_alloc\nThe tool ran out of memory.')).toBe(
+    'The tool ran out of memory.',
+  );
+  expect(await read('The job ran longer than its time limit and was stopped.')).toContain('time limit');
+  expect(await read('Fatal error: Exit code 134')).toMatch(/^\[data\]\/jobs\/.*Aborted fastp$/);
+});
+
+it('finds a name whether its letters are composed or not', async () => {
+  const { load } = await startRun(['M\u00fcller 1', 'Mu\u0308ller 2', 'Muller']);
+  expect((await load('search=m%C3%BCller')).total_matches).toBe(2);
+  expect((await load('name=M%C3%BCller+2')).total_matches).toBe(1);
+});
+
+it("counts a sample whose upload has failed as failed, with the upload's error", async () => {
+  const history_id = (await ada.post('/api/histories', {})).body.id;
+  const good = (await ada.paste(history_id, 'reads\n', { file_type: 'txt' })).body.outputs[0].id;
+  const bad = toHexEntityId(0x7000);
+  const content = {
+    state: 'error',
+    extension: 'data',
+    files: [],
+    size: 0,
+    peek: '',
+    blurb: '',
+    info: 'The file is cut off.',
+    metadata: {},
+  };
+  await api.core.log.append(ada.account, () => [
+    datasetCreated(bad, 2, { history: history_id, name: 'b.gz', extension: 'auto', content }),
+  ]);
+  const { load, jobs } = await startRun(['a', 'b'], [good, bad]);
+  await api.jobs.finish(ada.account, jobs[0] ?? '', { out: 'trimmed' });
+  expect((await load()).samples).toMatchObject([
+    { state: 'ok', input_error: null },
+    { state: 'failed', input_error: 'The input "b.gz" has failed: The file is cut off.' },
+  ]);
 });
 
 it('shows a reader of the link no job, error or output of a restricted sample, and a stranger nothing', async () => {

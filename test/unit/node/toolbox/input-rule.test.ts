@@ -11,7 +11,7 @@ const converterFor = createConverterFinder(datatypes, () => true);
 interface Case {
   tool?: string;
   state?: JsonObject;
-  origin?: 'detected' | 'declared' | 'tool' | 'unfinished';
+  origin?: 'detected' | 'declared' | 'tool' | 'unfinished' | 'failed';
   metadata?: JsonObject;
 }
 
@@ -21,8 +21,9 @@ function decide(
   formats: string,
   { tool, state = {}, origin = 'detected', metadata = {} }: Case = {},
 ) {
-  const record = { extension: origin === 'detected' ? 'auto' : extension };
-  const content = origin === 'unfinished' ? undefined : { extension, metadata };
+  const record = { extension: origin === 'detected' || origin === 'failed' ? 'auto' : extension };
+  const content =
+    origin === 'unfinished' ? undefined : { extension, metadata, state: origin === 'failed' ? 'error' : 'ok' };
   const rule = createInputRule(
     { datatypes, converterFor },
     { id: tool ?? 'installed', ...(tool && { bundled: true }) },
@@ -43,6 +44,11 @@ describe('a dataset of another datatype', () => {
   ])('is converted from %s to %s for bundled and installed tools alike', (extension, format) => {
     expect(decide(extension, format)?.to).toBe(format);
     expect(decide(extension, format, { tool: 'bundled' })?.to).toBe(format);
+  });
+
+  it('is not refused if it has failed, because it then pauses only its own jobs', () => {
+    expect(decide('data', 'fasta')?.rejection).toContain('binary');
+    expect(decide('data', 'fasta', { origin: 'failed' })).toBeUndefined();
   });
 
   it.each(['tsv', 'bed,bam'])('gets tabs if it is CSV, and the input takes a kind of table such as %s', (formats) => {

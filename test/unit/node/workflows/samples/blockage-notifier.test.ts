@@ -84,7 +84,7 @@ it('notifies once nothing else runs, names the failed samples as text, and does 
   await study.untilState(id, 'blocked');
   await settle();
   const path = `/workflows/invocations/${id}/samples`;
-  const advice = "You can replace a sample's files, or continue without it.";
+  const advice = "You can replace a sample's files, run its job again, or continue without it.";
   expect(sent).toMatchObject([
     {
       content: {
