@@ -1,6 +1,7 @@
 /** Finds the datatype of a sample without content, which detection cannot tell from the file itself. */
 import { readFileSync, statSync } from 'node:fs';
 import { gunzipSync } from 'node:zlib';
+import { stripCompressionSuffix } from '../../../node/formats/datatypes/metadata-names.js';
 
 /** An empty gzip file has little more than a header, which may hold its former name. */
 const EMPTY_GZIP_BYTES_MAX = 1024;
@@ -18,11 +19,11 @@ export function classifyEmptyFile(path: string): 'plain' | 'gzip' | undefined {
   }
 }
 
-/** Returns the one datatype that the other files of a collection have, if an empty file stored as `kind` can have it. */
+/** Returns the datatype that a collection's other files have apart from compression, in the form that fits `kind`. */
 export function chooseEmptyFileDatatype(kind: 'plain' | 'gzip', others: readonly string[]): string | undefined {
-  const [shared, ...different] = new Set(others);
+  const [shared, ...different] = new Set(others.map(stripCompressionSuffix));
   if (shared === undefined || different.length > 0) return undefined;
-  if (kind === 'plain') return shared.replace(/\.(?:gz|bz2)$/, '');
+  if (kind === 'plain') return shared;
   // An upload decompresses a file whose datatype is text.
-  return shared.endsWith('.bz2') ? undefined : shared;
+  return [`${shared}.gz`, shared].find((one) => others.includes(one));
 }

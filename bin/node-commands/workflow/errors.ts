@@ -65,6 +65,12 @@ export const workflowCommandErrors = defineErrors('workflow-command', {
     say: 'Could not upload {file} to the node: {reason}.',
     mend: 'Check the file.',
   },
+  'stray-files': {
+    isList: true,
+    kind: 'bad-request',
+    say: 'The run was not started, because the input "{name}" takes {formats}, and its folder also has {files}.',
+    mend: 'Move other files out of the folder. If they are samples, give their datatype with --datatype NAME=TYPE.',
+  },
   'bad-run': {
     kind: 'bad-request',
     say: '"{text}" is not the id or the address of a workflow run.',
@@ -80,6 +86,12 @@ export const workflowCommandErrors = defineErrors('workflow-command', {
     kind: 'bad-request',
     say: 'The run was not changed: {reason}.',
     mend: '`galaxy-node workflow samples RUN` lists its samples.',
+  },
+  'change-refused': {
+    isList: true,
+    kind: 'bad-request',
+    say: 'The node rejected the change: {reason}',
+    mend: '`galaxy-node workflow samples RUN` shows the run as it is now.',
   },
   refused: {
     isList: true,

@@ -1,7 +1,7 @@
 /** Waits for a workflow run to end, saves its outputs, and says what has failed. */
 import { mkdirSync, readdirSync } from 'node:fs';
 import type { WorkflowDefinition } from '../../../node/workflows/definition.js';
-import { findLastErrorLine } from '../../../node/workflows/samples/error-line.js';
+import { findErrorLine } from '../../../node/workflows/samples/error-line.js';
 import { sleep, systemClock } from '../../../protocol/runtime/clock.js';
 import type { GalaxyApiClient } from '../api-client.js';
 import { workflowCommandErrors } from './errors.js';
@@ -61,12 +61,15 @@ export class RunFollower {
     };
   }
 
-  private async explain(ended: InvocationResponse): Promise<Pick<CliWorkflowRunResult, 'problems' | 'failedSamples'>> {
+  private async explain(
+    ended: InvocationResponse,
+  ): Promise<Pick<CliWorkflowRunResult, 'problems' | 'failedSamples' | 'isBlocked'>> {
     const messages = formatInvocationMessages(ended);
     const table = await fetchSampleTable(this.client, ended.id, { state: 'failed' });
-    if (!table?.samples.length) return { problems: [...messages, ...(await this.failures(ended.id))] };
+    const blocked = table?.state === 'blocked' && { isBlocked: true as const };
+    if (!table?.samples.length) return { ...blocked, problems: [...messages, ...(await this.failures(ended.id))] };
     const failedSamples = table.samples.map(({ name }) => name);
-    return { problems: [...messages, ...formatFailures(table)], failedSamples };
+    return { ...blocked, problems: [...messages, ...formatFailures(table)], failedSamples };
   }
 
   private async waitForInvocation(id: string): Promise<WorkflowRunProgress> {
@@ -133,7 +136,7 @@ export class RunFollower {
       if (inner && depth < NESTING_MAX) found.push(...(await this.failures(inner, depth + 1)));
       for (const job of jobs.filter(({ state }) => state === 'error').slice(0, FAILED_SHOWN_MAX - found.length)) {
         const { stderr = '' } = await this.client.api<{ stderr?: string }>(`/api/jobs/${job.id}?full=true`);
-        const last = findLastErrorLine(stderr);
+        const last = findErrorLine(stderr);
         found.push(`step ${index + 1}, ${job.tool_id}, failed${last ? `: ${last}` : ''}`);
       }
     }

@@ -49,6 +49,8 @@ export type PlannedWorkflowInput =
       name: string;
       type: string;
       elements: PlannedWorkflowInputElement[];
+      /** The datatypes that the input declares, if any, and the files that the user has not named one by one. */
+      expects?: { formats: string[]; folderFiles: ReadonlySet<string> };
     } & UploadAttributes);
 
 export type PlannedWorkflowInputPair = { input: string } & MateFiles;
@@ -180,7 +182,10 @@ function planInput({ index, step, name }: Input, texts: string[], disk: Workflow
   }
   const type = chooseInputCollectionType(step);
   const isListed = texts.every((path) => disk.kindOf(path) === 'file');
-  return { step: index, kind: 'collection', name, type, elements: elementsOf(type, paths, isListed, invalid) };
+  const elements = elementsOf(type, paths, isListed, invalid);
+  const formats = [step.state.format ?? []].flat().map(String).filter(Boolean);
+  const expects = { formats, folderFiles: new Set(paths).difference(new Set(texts)) };
+  return { step: index, kind: 'collection', name, type, elements, ...(formats.length > 0 && { expects }) };
 }
 
 function elementsOf(
@@ -233,8 +238,13 @@ function pair(forward: string, reverse: string): PlannedWorkflowInputElement[] {
 
 /** Derives element names by removing file extensions, unless that would create duplicates. */
 function elementNames(files: readonly string[]): string[] {
-  const short = files.map(removeExtensions);
-  return new Set(short).size === short.length ? short : [...files];
+  return findNamesakes(files) ? [...files] : files.map(removeExtensions);
+}
+
+/** Returns the first files that have the same name without their extensions, if there are any. */
+export function findNamesakes(files: readonly string[]): string[] | undefined {
+  const groups = Map.groupBy(files, (file) => removeExtensions(file).normalize());
+  return groups.values().find(({ length }) => length > 1);
 }
 
 function unique(
@@ -243,8 +253,8 @@ function unique(
 ): PlannedWorkflowInputElement[] {
   const names = new Set<string>();
   for (const { name } of elements) {
-    if (names.has(name)) throw invalid(`was given two files named ${name}`);
-    names.add(name);
+    if (names.has(name.normalize())) throw invalid(`was given two files named ${name}`);
+    names.add(name.normalize());
   }
   return elements;
 }

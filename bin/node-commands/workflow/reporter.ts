@@ -18,8 +18,10 @@ export interface CliWorkflowRunResult {
   values: Record<string, unknown>;
   /** Messages that explain why the run failed. */
   problems: string[];
-  /** The names of the samples that have a failed job. Absent if there are none. */
+  /** The names of the samples that have a failed job or input. Absent if there are none. */
   failedSamples?: string[];
+  /** Set if the run has work left that waits for its owner. */
+  isBlocked?: true;
 }
 
 export interface CliWorkflowProgressReporter {
@@ -37,15 +39,22 @@ export function reportPairs(pairs: readonly PlannedWorkflowInputPair[]): void {
     TERMINAL_REPORTER.say(`Pair ${name}: ${forward} (forward), ${reverse} (reverse)`);
 }
 
-export function formatRunResult({ ok, url, outputs, values, problems, state }: CliWorkflowRunResult): string[] {
+export function formatRunResult(result: CliWorkflowRunResult): string[] {
+  const { ok, url, outputs, values, problems } = result;
   const files = outputs.map(({ output, element = [], file, bytes, state: outputState }) =>
     file === undefined
       ? `${[output, ...element].join(' / ')}: not written, because its state is ${outputState}`
       : `${file} (${formatBytes(bytes ?? 0)})`,
   );
   const valueLines = Object.entries(values).map(([name, value]) => `${name}: ${JSON.stringify(value)}`);
-  const end = ok ? 'All steps succeeded' : `The workflow did not succeed (${state})`;
+  const end = ok ? 'All steps succeeded' : `The workflow did not succeed (${describeEnd(result)})`;
   const lines = [`${end}: ${url}`, ...problems, ...files, ...valueLines];
   if (ok && outputs.length > 0) lines.push(`${pluralise(outputs.length, 'file')} written.`);
   return lines.map(sanitiseListForDisplay);
+}
+
+/** An invocation is `scheduled` or `completed` whatever has become of its jobs. */
+function describeEnd({ state, isBlocked }: CliWorkflowRunResult): string {
+  if (isBlocked) return 'blocked';
+  return state === 'scheduled' || state === 'completed' ? 'failed' : state;
 }

@@ -1,14 +1,25 @@
 /** Adds, replaces or leaves out samples of a run. Whatever can be checked is checked before anything is uploaded. */
+import { basename } from 'node:path';
 import { sampleSheetToListType } from '../../../node/toolbox/parameters/collection-type.js';
 import { readWorkflow } from '../../../node/workflows/read.js';
 import type { SampleTableAnswer } from '../../../node/workflows/samples/answer.js';
+import { createSampleNameMatcher } from '../../../node/workflows/samples/sample-names.js';
+import { isDomainError } from '../../../protocol/runtime/errors.js';
+import { GalaxyApiRequestError } from '../api-client.js';
 import { workflowCommandErrors } from './errors.js';
 import type { FileFlags } from './flags.js';
 import { RunFollower } from './follow.js';
-import { listPlannedPairs, localInputFileSystem, type PlannedWorkflowInput, planInputs } from './inputs.js';
+import {
+  listPlannedPairs,
+  localInputFileSystem,
+  type PlannedWorkflowInput,
+  type PlannedWorkflowInputElement,
+  planInputs,
+} from './inputs.js';
+import { removeExtensions } from './mates.js';
 import type { InvocationResponse } from './progress.js';
 import { type CliWorkflowRunResult, reportPairs, TERMINAL_REPORTER } from './reporter.js';
-import type { UserConnection } from './session.js';
+import { describeRequestError, type UserConnection } from './session.js';
 import { WorkflowInputUploader } from './upload.js';
 
 export type SampleChange =
@@ -37,7 +48,12 @@ export async function changeSamples(
   const send = (method: string, body: object) => {
     signal.throwIfAborted();
     const path = `/api/invocations/${table.id}/samples`;
-    return client.api(path, { method, json: { ...body, reason: change.reason }, timeoutMs: CHANGE_WAIT_MS });
+    return client
+      .api(path, { method, json: { ...body, reason: change.reason }, timeoutMs: CHANGE_WAIT_MS })
+      .catch((error: unknown) => {
+        if (!(error instanceof GalaxyApiRequestError)) throw error;
+        throw workflowCommandErrors('change-refused', { reason: describeRequestError(error) }, { cause: error });
+      });
   };
   if (table.state === 'cancelled') throw rejectChange('it was cancelled');
   if (table.inputs.length === 0) throw rejectChange('none of its inputs is a list of samples');
@@ -45,12 +61,13 @@ export async function changeSamples(
     const failed = table.samples.flatMap(({ name, state }) =>
       change.includesFailed && state === 'failed' ? name : [],
     );
-    const samples = [...new Set([...change.samples, ...failed])];
+    const samples = [...new Set([...findSamples(table, change.samples), ...failed])];
     if (samples.length === 0) throw rejectChange('no sample has failed');
     await send('DELETE', { samples });
     return samples;
   }
-  const sample = change.action === 'replace' ? change.sample : undefined;
+  const [sample] =
+    change.action === 'replace' && change.sample !== undefined ? findSamples(table, [change.sample]) : [];
   if (change.files.input.length === 0) {
     if (!table.samples.some(({ name, state }) => name === sample && state === 'left_out'))
       throw rejectChange(`give the files with --input, such as --input "${table.inputs[0]?.label}=FOLDER"`);
@@ -67,14 +84,39 @@ export async function changeSamples(
   return names;
 }
 
-function planSampleFiles(table: SampleTableAnswer, action: 'add' | 'replace', files: FileFlags, sample?: string) {
+/** Returns the names as the run spells them, and rejects those that it does not have. */
+function findSamples({ samples }: SampleTableAnswer, given: readonly string[]): string[] {
+  const known = samples.map(({ name }) => name);
+  const names = given.map(createSampleNameMatcher(known));
+  const unknown = new Set(names).difference(new Set(known));
+  if (unknown.size > 0) throw rejectChange(`it has no sample ${formatNames([...unknown])}`);
+  return names;
+}
+
+function planSampleLists(table: SampleTableAnswer, files: FileFlags) {
   const steps = table.inputs.map(({ step: index, label, collection_type: type }) => {
     const state = { collection_type: sampleSheetToListType(type), optional: true };
     return { index, name: label, step: { type: 'data_collection_input' as const, label, state } };
   });
-  const lists = planInputs(steps, files.input, localInputFileSystem, files.datatype, files.dbkey)
-    .filter((input) => input.kind === 'collection')
-    .sort((a, b) => a.step - b.step);
+  try {
+    return planInputs(steps, files.input, localInputFileSystem, files.datatype, files.dbkey)
+      .filter((input) => input.kind === 'collection')
+      .sort((a, b) => a.step - b.step);
+  } catch (error) {
+    if (!isDomainError(error, 'workflow-command/unknown-input')) throw error;
+    throw rejectChange(`"${error.data.name}" is not among its inputs with samples: ${error.data.names}`);
+  }
+}
+
+function planSampleFiles(table: SampleTableAnswer, action: 'add' | 'replace', files: FileFlags, sample?: string) {
+  const known = new Map(table.samples.map((one) => [one.name, one]));
+  const match = createSampleNameMatcher([...known.keys()]);
+  // Whether a sample's name has kept its file's ending depends on the other files that came with it.
+  const nameOf = ({ name, of }: PlannedWorkflowInputElement) => {
+    const forms = typeof of === 'string' ? [basename(of), removeExtensions(basename(of))] : [name];
+    return sample ?? forms.map(match).find((one) => known.has(one)) ?? name;
+  };
+  const lists = planSampleLists(table, files);
   for (const { name, step, elements } of lists) {
     if (action === 'add' && table.inputs.some((input) => input.step === step && input.columns.length > 0))
       throw rejectChange(`"${name}" is a sample sheet, whose rows this command cannot give. Use the run's page`);
@@ -84,17 +126,16 @@ function planSampleFiles(table: SampleTableAnswer, action: 'add' | 'replace', fi
   const planned: PlannedWorkflowInput[] = lists.map((list) => ({
     ...list,
     name: `${list.name} (${action === 'add' ? 'added' : 'replaced'} samples)`,
-    elements: list.elements.map((element) => ({ ...element, name: sample ?? element.name })),
+    elements: list.elements.map((element) => ({ ...element, name: nameOf(element) })),
   }));
   // A further list may be matched with the first by position, and so have other names. The node checks those.
-  const names = sample === undefined ? (lists[0]?.elements.map(({ name }) => name) ?? []) : [sample];
-  const known = new Map(table.samples.map((one) => [one.name, one]));
+  const names = sample === undefined ? (lists[0]?.elements.map(nameOf) ?? []) : [sample];
   const existing = names.filter((name) => known.get(name)?.inputs.includes(lists[0]?.step ?? -1));
   if (action === 'add' && existing.length > 0) throw rejectChange(`it already has ${formatNames(existing)}`);
   const unknown = names.filter((name) => !known.has(name));
   if (action === 'replace' && unknown.length > 0) {
-    const advice = sample === undefined ? ". If the files' names differ from the sample's, name it after the run" : '';
-    throw rejectChange(`it has no sample ${formatNames(unknown)}${advice}`);
+    const advice = "If the files' names differ from the sample's, name it after the run";
+    throw rejectChange(`it has no sample ${formatNames(unknown)}. ${advice}`);
   }
   return { planned, names };
 }

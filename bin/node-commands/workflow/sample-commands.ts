@@ -104,7 +104,8 @@ async function runChange(folder: string, run: string, flags: ChangeFlags, wanted
   return withTable(folder, run, flags, signal, async (table, connection) => {
     const samples = await changeSamples(connection, table, { ...wanted, reason: flags.reason }, signal);
     const url = new URL(`/workflows/invocations/${table.id}/samples`, connection.siteUrl).toString();
-    const done = `${VERBS[wanted.action]} ${pluralise(samples.length, 'sample')}: ${url}`;
+    const isTakenBack = wanted.action === 'replace' && wanted.files.input.length === 0;
+    const done = `${isTakenBack ? 'Took back' : VERBS[wanted.action]} ${pluralise(samples.length, 'sample')}: ${url}`;
     if (!flags.wait) {
       printResult(flags, { invocation: table.id, url, samples }, () => [done]);
       return 0;

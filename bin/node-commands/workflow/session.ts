@@ -35,11 +35,14 @@ export async function withUserSession<T>(
 /** Converts a failed API request into a one-line command error. Other errors are returned unchanged. */
 function toCommandError(error: unknown): unknown {
   if (!(error instanceof GalaxyApiRequestError)) return error;
-  let reason = error.message;
+  return workflowCommandErrors('refused', { reason: describeRequestError(error) }, { cause: error });
+}
+
+export function describeRequestError(error: GalaxyApiRequestError): string {
   try {
-    reason = error.answer.json<{ err_msg?: string }>().err_msg ?? reason;
+    return error.answer.json<{ err_msg?: string }>().err_msg ?? error.message;
   } catch {
     // The body is not JSON, so the generic message is used.
+    return error.message;
   }
-  return workflowCommandErrors('refused', { reason }, { cause: error });
 }

@@ -1,12 +1,22 @@
 /** Uploads a workflow's planned inputs to a history, and builds their collections. */
 import { basename } from 'node:path';
+import { createDatatypes } from '../../../node/formats/datatypes/datatype-registry.js';
 import type { GalaxyApiClient } from '../api-client.js';
 import { chooseEmptyFileDatatype, classifyEmptyFile } from './empty-files.js';
 import { workflowCommandErrors } from './errors.js';
-import type { PlannedWorkflowInput, PlannedWorkflowInputElement, UploadAttributes } from './inputs.js';
+import {
+  findNamesakes,
+  type PlannedWorkflowInput,
+  type PlannedWorkflowInputElement,
+  type UploadAttributes,
+} from './inputs.js';
 import type { CliWorkflowProgressReporter } from './reporter.js';
+import { type DetectedFile, findMisfitFiles } from './stray-files.js';
 
 const UPLOAD_WAIT_MS = 24 * 3_600_000;
+const FILES_SHOWN_MAX = 10;
+
+type PlannedCollection = Extract<PlannedWorkflowInput, { kind: 'collection' }>;
 
 export class WorkflowInputUploader {
   private readonly aborted: Promise<never>;
@@ -39,7 +49,7 @@ export class WorkflowInputUploader {
             hide_source_items: true,
             // The datasets are already in this history, so copying them would create duplicates.
             copy_elements: false,
-            element_identifiers: await this.elements(history, input.elements, input),
+            element_identifiers: await this.elements(history, input),
           },
         });
         inputs[input.step] = { src: 'hdca', id: created.id };
@@ -49,11 +59,12 @@ export class WorkflowInputUploader {
   }
 
   /** Uploads a collection's files. Empty ones come last, because they take the datatype of the others. */
-  private async elements(
-    history: string,
-    planned: readonly PlannedWorkflowInputElement[],
-    attributes: UploadAttributes,
-  ): Promise<object[]> {
+  private async elements(history: string, input: PlannedCollection): Promise<object[]> {
+    const namesakes = input.type === 'list' && findNamesakes(input.elements.map(({ of }) => basename(String(of))));
+    if (namesakes)
+      this.reporter.say(
+        `All names in "${input.name}" keep their endings, because ${namesakes.slice(0, 2).join(' and ')} differ only in those.`,
+      );
     const files: { path: string; element: { id?: string } }[] = [];
     const describe = ({ name, of }: PlannedWorkflowInputElement): object => {
       if (typeof of !== 'string')
@@ -62,20 +73,40 @@ export class WorkflowInputUploader {
       files.push({ path: of, element });
       return element;
     };
-    const created = planned.map(describe);
+    const created = input.elements.map(describe);
     const found = files.map((one) => ({
       ...one,
-      empty: attributes.datatype ? undefined : classifyEmptyFile(one.path),
+      empty: input.datatype ? undefined : classifyEmptyFile(one.path),
     }));
-    const detected: string[] = [];
+    const detected: DetectedFile[] = [];
     for (const { path, element, empty } of found.sort((a, b) => Number(!!a.empty) - Number(!!b.empty))) {
-      const datatype = empty && chooseEmptyFileDatatype(empty, detected);
+      const datatype =
+        empty &&
+        chooseEmptyFileDatatype(
+          empty,
+          detected.map(({ extension }) => extension),
+        );
       if (datatype) this.reporter.say(`${path} is empty, and gets the datatype ${datatype} from the other files.`);
-      const { id, extension } = await this.upload(history, path, { ...attributes, ...(datatype && { datatype }) });
+      const { id, extension } = await this.upload(history, path, { ...input, ...(datatype && { datatype }) });
       element.id = id;
-      if (!empty) detected.push(extension);
+      if (!empty) detected.push({ path, extension });
     }
+    this.checkDatatypes(input, detected);
     return created;
+  }
+
+  /** @throws `workflow-command/stray-files` */
+  private checkDatatypes({ name, expects, datatype }: PlannedCollection, files: readonly DetectedFile[]): void {
+    if (expects === undefined || datatype !== undefined) return;
+    const { stray, doubtful } = findMisfitFiles(createDatatypes(), files, expects);
+    const formats = expects.formats.join(' or ');
+    if (stray.length > 0) {
+      const shown = stray.slice(0, FILES_SHOWN_MAX).map(({ path, extension }) => `${path} (${extension})`);
+      const more = stray.length > shown.length ? ` and ${stray.length - shown.length} more` : '';
+      throw workflowCommandErrors('stray-files', { name, formats, files: shown.join(', ') + more });
+    }
+    for (const { path, extension } of doubtful)
+      this.reporter.say(`${path} has the datatype ${extension}, but the input "${name}" takes ${formats}.`);
   }
 
   /** Uploads a file and waits for the dataset, because scheduling the steps depends on its datatype. */
@@ -86,6 +117,7 @@ export class WorkflowInputUploader {
   ): Promise<{ id: string; extension: string }> {
     const name = basename(path);
     const bar = this.reporter.bar(name, 'bytes');
+    let warnings: string[] = [];
     try {
       const progress = (sent: number, total: number) => {
         this.signal.throwIfAborted();
@@ -95,14 +127,17 @@ export class WorkflowInputUploader {
       const {
         state,
         extension,
-        misc_info: reason,
+        misc_info: info,
       } = await Promise.race([this.client.waitForDataset(id, UPLOAD_WAIT_MS), this.aborted]);
       if (state !== 'ok' && state !== 'empty') {
-        throw workflowCommandErrors('not-uploaded', { file: path, reason: reason || state });
+        throw workflowCommandErrors('not-uploaded', { file: path, reason: info || state });
       }
+      // The Info of a successful upload has only its warnings.
+      warnings = info ? info.split('\n') : [];
       return { id, extension };
     } finally {
       bar.end();
+      for (const warning of warnings) this.reporter.say(`${path}: ${warning}`);
     }
   }
 }
