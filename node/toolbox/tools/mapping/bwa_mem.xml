@@ -307,8 +307,8 @@ index from history* here. If the operator of this node has added indexes, *Use a
 
 **Read groups** identify which sample and which run a read belongs to. Set them when variants will be called in several
 samples together. With *Set, with the name of the reads*, the identifier and the sample are the name of the (forward)
-reads or of the collection. Characters other than A to Z, digits, dot, dash and underscore are replaced. Such a name then
-gets a checksum at its end, so that *Patient 01* and *Patient_01* stay two samples.
+reads or of the collection. Characters other than A to Z, digits, dot, dash and underscore are replaced. A name with letters
+outside ASCII, or of over 80 characters, also gets a checksum at its end, so that *Müller* and *Möller* stay two samples.
 
 **Modes** choose good options for Illumina reads, PacBio and Nanopore reads, and contigs of the same species.
   ]]></help>

@@ -106,7 +106,7 @@ NF == 1 { sub(/^ +/, ""); gsub(/ +/, "\t") }
   </xml>
 
   <!-- $read_files: links in the working folder, with names that show their format. $sample: the sanitised name of the
-       reads. If that is not the name itself, it ends with the name's checksum, because samples with one read group are
+       reads. If that has lost letters, it ends with the name's checksum, because samples with one read group are
        pooled when their alignments are merged. -->
   <token name="@LINK_READS@"><![CDATA[
 #import binascii
@@ -123,7 +123,7 @@ NF == 1 { sub(/^ +/, ""); gsub(/ +/, "\t") }
 #end if
 #set $sample = ''.join([letter if letter.isalnum() or letter in '._-' else '_' for letter in str($given_name)]).lstrip('.-')[:80] or 'sample'
 #set $written_name = str(getattr($given_name, 'unsanitized', $given_name))
-#if $sample != $written_name
+#if len($written_name) > 80 or any([ord(letter) > 127 for letter in $written_name])
   #set $sample = '%s_%08x' % ($sample, binascii.crc32($written_name.encode()))
 #end if
 #set $read_files = []
