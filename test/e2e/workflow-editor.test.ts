@@ -241,11 +241,14 @@ describe('the run form', () => {
     };
     const stored = await ada.api<{ id: string }>('/api/workflows', { method: 'POST', json: { workflow } });
     await page.goto(`${url}/workflows/run?id=${stored.id}`);
-    await page.click('[data-test-id="workflow-run-settings-button"]');
+    const settings = page.locator('[data-test-id="workflow-run-settings-button"]');
+    await settings.waitFor();
+    // The client remembers that the panel was open.
+    if (!(await page.locator('.workflow-runtime-settings-panel').isVisible())) await settings.click();
     if (form === 'simple') await page.getByText('Keep only the marked outputs').click();
     else {
       await page.click('.workflow-expand-form-link');
-      await page.click('#form-element-keep-only-marked .custom-switch');
+      await page.click('#form-element-keep-only-marked .custom-control-label');
     }
     await browser.screenshot(`kept-outputs-${form}`);
     const response = await browser.answerTo(/\/invocations$/, 'POST', () => page.click('#run-workflow'));
