@@ -72,8 +72,9 @@ export class VolunteerCasePlayer {
   }
 }
 
-/** Leaves out the times, and replaces each file's path with its content. */
-function describeResult({ startedAt: _start, endedAt: _end, ...result }: JobRunResult, folder: string): JsonObject {
+/** Leaves out the times and measured figures, and replaces each file's path with its content. */
+function describeResult(run: JobRunResult, folder: string): JsonObject {
+  const { startedAt: _start, endedAt: _end, usage: _usage, ...result } = run;
   const describe = (key: string, value: unknown) =>
     key === 'file' && typeof value === 'string' ? describeOutputBytes(readFileSync(value), folder) : value;
   return JSON.parse(JSON.stringify(result, describe).replaceAll(folder, 'RUN'));
