@@ -132,7 +132,7 @@ export interface AccountRecordKindDefinition<
   ): BlobReferencedByLogEntry[];
   /** Derives fields from lists that were split across entries. May be called before the creation entry has arrived. */
   fromParts?(record: Partial<R>): Partial<R>;
-  /** Returns the record as readers get it, if later entries can override fields that earlier ones have set for good. */
+  /** Computes the effective record, for kinds in which a later log entry overrides a write-once field. */
   resolve?(record: Partial<R>): Partial<R>;
   /** Phantom property that carries the record type. Never set at runtime. */
   readonly record?: R;

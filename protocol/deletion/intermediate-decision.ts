@@ -70,7 +70,7 @@ export function decideIntermediateDeletion(
     return { is: 'ordinary' };
   if (isInUse) return { is: 'in-use' };
   if (purgedAt === undefined) return { is: endedAt === undefined ? 'unknown' : 'ordinary' };
-  // Whoever has stored or confirmed the blob since the purge may be about to log it.
+  // A node that has stored or confirmed the blob since the purge may be about to write a log entry that references it.
   const until = keptAt > purgedAt ? keptAt + shortestGraceMs : purgedAt + DATASET_COPY_AFTER_PURGE_MS_MAX;
   if (now <= until) return { is: 'waiting', until };
   const counted = sortByWritesKnownUntil(reports.map((report) => countReport(report, endedAt)));
